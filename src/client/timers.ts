@@ -1,0 +1,27 @@
+/** Timers for waits of any length. Node.js fires a timer of more than 2^31 - 1 ms (24.8 days) at once. */
+
+const timerMsMax = 2 ** 31 - 1
+
+/** Calls `fire` after `ms`, which may be Infinity. @returns a function that cancels the timer */
+export function startTimer (ms: number, fire: () => void): () => void {
+  let timer: NodeJS.Timeout
+  const arm = (leftMs: number): void => {
+    timer = leftMs > timerMsMax ? setTimeout(arm, timerMsMax, leftMs - timerMsMax) : setTimeout(fire, leftMs)
+  }
+  arm(ms)
+  return () => clearTimeout(timer)
+}
+
+/** Resolves after `ms`, or as soon as the signal is aborted. It never rejects. */
+export async function sleep (ms: number, signal?: AbortSignal): Promise<void> {
+  if (signal?.aborted === true) return
+  await new Promise<void>(resolve => {
+    const end = (): void => {
+      cancel()
+      signal?.removeEventListener('abort', end)
+      resolve()
+    }
+    const cancel = startTimer(ms, end)
+    signal?.addEventListener('abort', end)
+  })
+}
