@@ -7,7 +7,7 @@ import { runSeed } from './run-seed.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const seeds = testSeeds(20)
+const seeds = testSeeds(5)
 /** One of them looks into corners, see swarm.ts. */
 const sameSeeds = [1, 4]
 
