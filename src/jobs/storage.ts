@@ -48,8 +48,16 @@ export interface StoredJob extends JobKey {
   readonly priority: number
   /** How long a worker may have the job without a sign of life. */
   readonly ttrMs: number
-  /** How often it was reserved since it was put, or since it last left the state buried. */
+  /**
+   * How often it was reserved since it was put, or since it last left the state buried. Reservations that were
+   * postponed do not count.
+   */
   readonly attempts: number
+  /**
+   * How many of these attempts ended without a word from their worker: the TTR ran out, or the worker was lost. So a
+   * reserved job has failed `attempts - 1 - crashes` times. Undefined if the storage does not count them.
+   */
+  readonly crashes?: number | undefined
 }
 
 /** A job that was looked at without reserving it. */
@@ -59,11 +67,21 @@ export interface SeenJob extends StoredJob {
   readonly remainingMs: number
 }
 
-/** What becomes of a job. Without a priority it keeps its own. */
+/**
+ * What becomes of a job. Without a priority it keeps its own. A job that leaves the state buried starts again with
+ * no attempts and no crashes.
+ *
+ * `postpone` gives the attempt of the reservation back. It has no effect on a job that is not reserved.
+ */
 export type Outcome =
   | { readonly to: 'deleted' }
   | { readonly to: 'buried', readonly priority?: number | undefined }
-  | { readonly to: 'ready', readonly delayMs: number, readonly priority?: number | undefined }
+  | {
+    readonly to: 'ready'
+    readonly delayMs: number
+    readonly priority?: number | undefined
+    readonly postpone?: boolean | undefined
+  }
 
 /** How many jobs are in each state. */
 export type JobCounts = Readonly<Record<JobState, number>>
@@ -109,6 +127,7 @@ export interface JobStorage {
   extend (job: JobKey, token: string): Promise<boolean>
   /**
    * Makes the jobs of these topics ready whose delay or TTR is over, at most `sweepJobsMax` in one call.
+   * A TTR that is over counts as a crash.
    *
    * @returns milliseconds until there is more to do; 0: call again; Infinity: nothing waits for its time
    */
