@@ -41,12 +41,12 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
   'raft.check_quorum': 'test/sim/raft-settings.test.ts',
   'raft.snapshot_entries': async t => await writesSnapshots(t, { raftSnapshotEntries: 3 }),
   'raft.controller_snapshot_freq': async t => await writesSnapshots(t, { raftControllerSnapshotFreq: 3 }),
-  'raft.compaction_overhead': 'test/broker/metadata-snapshots.test.ts',
+  'raft.compaction_overhead': 'test/broker/metadata-snapshots.integration.test.ts',
   'raft.max_in_mem_log_size': 'unused',
   'raft.controller_group_id': 'unused',
 
-  'discovery.type': 'test/discovery/etcd-server.test.ts',
-  'discovery.endpoints': 'test/discovery/etcd-server.test.ts',
+  'discovery.type': 'test/discovery/etcd-server.integration.test.ts',
+  'discovery.endpoints': 'test/discovery/etcd-server.integration.test.ts',
   'discovery.timeout': 'test/discovery/listed-brokers.test.ts',
 
   'performance.max_batch_size': 'unused',

@@ -1,4 +1,4 @@
-/** Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The others: bench-command.test.ts, broker-examples.test.ts, cluster-examples.test.ts. */
+/** Every example of every `--help` works as it stands, in a folder and with a broker that have what it names. The others: bench-command.integration.test.ts, broker-examples.integration.test.ts, cluster-examples.integration.test.ts. */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { half, prepare } from '../broker/halves.ts'

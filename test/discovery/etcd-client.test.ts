@@ -1,4 +1,4 @@
-/** Endpoints that are not what they should be. What etcd itself answers: etcd-server.test.ts. */
+/** Endpoints that are not what they should be. What etcd itself answers: etcd-server.integration.test.ts. */
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'

@@ -1,4 +1,4 @@
-/** Fresh brokers with an etcd that is a fake: who founds, who joins, what is refused. The real one: etcd-server.test.ts. */
+/** Fresh brokers with an etcd that is a fake: who founds, who joins, what is refused. The real one: etcd-server.integration.test.ts. */
 import t from 'tap'
 import { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'
 import type { Membership } from '../../src/discovery/membership.ts'

@@ -1,7 +1,7 @@
 /**
  * Long runs of groups that lose, double and delay messages, whose members crash, whose disks fail, whose logs are cut off below, that
  * change their members and hand over. After each step the invariants hold; once all is well the group comes to rest. A failure
- * prints its seed: `RAFT_SEED=123 node test/raft/random.test.ts` plays that one alone.
+ * prints its seed: `RAFT_SEED=123 node test/raft/random.deep.test.ts` plays that one alone.
  */
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
