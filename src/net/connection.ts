@@ -8,7 +8,7 @@ import { type CutterOwner, type FrameAnswer, FrameCutter } from './frame-cutter.
 import type { FramePool } from './frame-pool.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
-/** Memory that a request gets for its length alone: one with a usual batch does not move while it comes. */
+/** Memory that a request gets in advance: one with a usual batch does not move while it arrives. */
 const claimBytesMax = 1024 * 1024 + 64 * 1024
 
 /**

@@ -16,6 +16,13 @@
 import type { FramePool, FrameWaiter } from './frame-pool.ts'
 
 const lengthBytes = 4
+/**
+ * Fewer bytes of a frame than this are kept outside the pool, so that connections that send only a length or a header
+ * take no memory from others. The pool's buffers are all larger, which tells the two kinds apart.
+ */
+const stubBytes = 512
+/** A frame gets at most this multiple of what has arrived, so a length that lies costs little. */
+const advanceFactorMax = 32
 
 /** `later`: the cutter keeps the frame and all behind it until {@link FrameCutter.offerAgain}. `enough`: it hands on nothing more. */
 export type FrameAnswer = 'taken' | 'later' | 'enough'
@@ -46,8 +53,8 @@ export class FrameCutter implements FrameWaiter {
   /** Largest frame, without its length. */
   frameBytesMax: number
   /**
-   * Memory that a frame gets for its length alone, so that a length that lies costs no more. A larger frame gets twice what has come,
-   * each time that is too little. 0: a frame gets memory for what has come only.
+   * Most memory that a frame gets in advance, so that a usual request is not moved while it arrives. A larger frame
+   * gets twice what has arrived, each time that is too little. 0: nothing in advance.
    */
   claimBytesMax: number
   readonly #frameBytesMin: number
@@ -88,7 +95,7 @@ export class FrameCutter implements FrameWaiter {
   /** A frame waits for its owner. */
   get stalled (): boolean { return this.#stalled }
 
-  /** What has come of a frame that is not whole yet and has memory of the pool; 0: there is none. */
+  /** What has come of a frame that is not whole yet and has a buffer; 0: there is none. */
   get begunBytes (): number { return this.#assembly === undefined || this.#stalled ? 0 : this.#filled }
 
   /**
@@ -104,13 +111,13 @@ export class FrameCutter implements FrameWaiter {
       this.#cut(buffer, 0, count, false)
     } else if (buffer !== this.#shared) {
       this.#cut(assembly, 0, this.#filled + count, true)
-      if (this.#assembly !== assembly) this.#pool.release(assembly)
+      if (this.#assembly !== assembly) this.#release(assembly)
     } else {
       // The first read after a wait: its buffer was chosen before the frame began to be put together. Joined by a copy.
       const joined = new Uint8Array(this.#filled + count)
       joined.set(assembly.subarray(0, this.#filled))
       joined.set(buffer.subarray(0, count), this.#filled)
-      this.#pool.release(assembly)
+      this.#release(assembly)
       this.#cut(joined, 0, joined.length, false)
     }
     return !this.#ended && !this.waits
@@ -126,7 +133,7 @@ export class FrameCutter implements FrameWaiter {
     this.#stalled = false
     this.#assembly = undefined
     this.#cut(assembly, this.#stalledAt, this.#filled, true)
-    return this.#assembly === assembly ? undefined : assembly
+    return this.#assembly === assembly || assembly.length === stubBytes ? undefined : assembly
   }
 
   /** Gives all memory up: nothing more comes. */
@@ -136,7 +143,7 @@ export class FrameCutter implements FrameWaiter {
     this.#apart = undefined
     const assembly = this.#assembly
     this.#assembly = undefined
-    if (assembly !== undefined) this.#pool.release(assembly)
+    if (assembly !== undefined) this.#release(assembly)
   }
 
   memoryFree (): void {
@@ -190,15 +197,14 @@ export class FrameCutter implements FrameWaiter {
   /** Moves `bytes[start..end)`, the begin of a frame, to a buffer of its own: the copy that a split frame costs. */
   #keep (bytes: Uint8Array, start: number, end: number, frameBytes: number, pooled: boolean): void {
     const kept = end - start
-    const claimed = this.claimBytesMax === 0 ? 0 : Math.min(frameBytes, Math.max(this.claimBytesMax, kept * 2))
-    const wanted = Math.max(kept + 1, claimed)
+    const wanted = this.#wantedBytes(kept, frameBytes)
     this.#frameBytes = frameBytes
     this.#filled = kept
     if (pooled && start === 0 && bytes.length >= wanted) {
       this.#assembly = bytes
       return
     }
-    const assembly = this.#pool.acquire(wanted)
+    const assembly = wanted <= stubBytes && !this.#stalled ? new Uint8Array(stubBytes) : this.#pool.acquire(wanted)
     if (assembly !== undefined) {
       assembly.set(bytes.subarray(start, end))
       this.#assembly = assembly
@@ -208,5 +214,16 @@ export class FrameCutter implements FrameWaiter {
       this.#ended = true
       this.#owner.starved()
     }
+  }
+
+  /** Returns the size of the buffer for a frame of which `kept` bytes have arrived. */
+  #wantedBytes (kept: number, frameBytes: number): number {
+    if (kept < stubBytes || this.claimBytesMax === 0) return kept + 1
+    const advance = Math.min(this.claimBytesMax, kept * advanceFactorMax)
+    return Math.max(kept + 1, Math.min(frameBytes, Math.max(advance, kept * 2)))
+  }
+
+  #release (assembly: Uint8Array): void {
+    if (assembly.length > stubBytes) this.#pool.release(assembly)
   }
 }

@@ -130,13 +130,28 @@ t.test('memory for a frame that does not go on is given back with its connection
 t.test('a stranger gets memory for what has come, not for what it says will', async t => {
   const reader = new Reader({ frameBytesMax: openingBytesMax, claimBytesMax: 0 })
   const whole = frame(openingBytesMax, 5)
-  for (const [at, lentBytes] of [[5, 4096], [4095, 4096], [5000, 8192], [40_000, 65_536]] as const) {
+  for (const [at, lentBytes] of [[5, 0], [4095, 4096], [5000, 8192], [40_000, 65_536]] as const) {
     t.ok(reader.readAll(whole.subarray(reader.taken, at)))
     t.equal(reader.pool.lentBytes, lentBytes, `after ${at} bytes`)
   }
   t.ok(reader.readAll(whole.subarray(reader.taken)))
   t.same(reader.frames, [whole.subarray(4)])
   t.equal(reader.pool.lentBytes, 0)
+})
+
+t.test('connections that stop at the start of a frame do not hold up the requests of others', async t => {
+  const stalled = frame(50 << 20, 1)
+  for (const [sentBytes, requestBytes] of [[4, 40 << 20], [200, 40 << 20], [5000, 4 << 20]] as const) {
+    const options = { pool: new FramePool(32 << 20), claimBytesMax: (1 << 20) + (64 << 10), sharedBytes: 256 << 10 }
+    for (let i = 0; i < 64; i++) new Reader(options).readAll(stalled.subarray(0, sentBytes))
+    const reader = new Reader(options)
+    const request = frame(requestBytes, 2)
+    for (let reads = 0; reads < 1000 && reader.taken < request.length; reads++) {
+      const { resumed } = reader
+      if (!reader.read(request.subarray(reader.taken)).goOn && reader.resumed === resumed) break
+    }
+    t.ok(reader.frames[0]?.equals(request.subarray(4)), `beside 64 connections that sent ${sentBytes} bytes`)
+  }
 })
 
 t.test('without memory it waits, with a copy of what has come, and goes on when there is some', async t => {

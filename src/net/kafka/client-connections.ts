@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import type { ClientSockets } from '../client-socket.ts'
+import { Complaints } from '../complaints.ts'
 import { Connection, type ConnectionLimits } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import { WriteJoiner } from '../write-joiner.ts'
@@ -47,6 +48,7 @@ export class ClientConnections {
   readonly #writer = new Writer(undefined, 'cut')
   readonly #sessions = new Set<Session>()
   readonly #surplus: SurplusConnections
+  readonly #complaints: Complaints
   #next = 1
 
   /** @param host  serves the requests, and calls {@link closed} */
@@ -54,6 +56,7 @@ export class ClientConnections {
     this.#options = options
     this.#parts = parts
     this.#host = host
+    this.#complaints = new Complaints(parts.logger)
     this.#pool = new FramePool(options.requestMemoryBytes)
     this.#surplus = new SurplusConnections({ host, countMax: options.surplusMax, metrics: parts.metrics, logger: parts.logger })
   }
@@ -99,13 +102,14 @@ export class ClientConnections {
     return fd === undefined ? undefined : descriptorShortage?.(fd)
   }
 
-  closed (session: Session): void {
+  closed (session: Session, now: number): void {
     const { connection } = session
     this.#sessions.delete(session)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
     this.#countTraffic(connection)
     if (connection.closeReason !== undefined && !quietReasons.has(connection.closeReason)) {
-      this.#parts.logger.warn({ remote: connection.remote, connection: connection.id }, `connection closed: ${connection.closeReason}`)
+      const fields = { remote: connection.remote, connection: connection.id }
+      this.#complaints.closed(connection.closeReason, now, fields, 'connection closed')
     }
   }
 

@@ -211,7 +211,7 @@ export class Network implements Actor, SessionHost, RequestContext {
   }
 
   handleClosed (session: Session): void {
-    this.#connections.closed(session)
+    this.#connections.closed(session, this.#runtime.now)
   }
 
   handleHttp ({ connection }: Session, first: Uint8Array): void {

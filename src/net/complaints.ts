@@ -1,5 +1,5 @@
 /** Log lines about what others do wrong, as often as they like: of each kind a line now and then, with how many were left out. */
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../base/logger.ts'
 
 const periodMs = 10_000
 /** Kinds are few; of others (a peer that lies about its name) no more are told apart. */
@@ -16,6 +16,11 @@ export class Complaints {
 
   constructor (logger: Logger) {
     this.#logger = logger
+  }
+
+  /** Logs why the broker closed a connection. Reasons that differ only in their numbers count as one kind. */
+  closed (reason: string, now: number, fields: Readonly<Record<string, unknown>>, text: string): void {
+    this.say(reason.replaceAll(/-?\d+/g, ''), now, fields, `${text}: ${reason}`)
   }
 
   /** @param kind  lines of one kind count together */
