@@ -1,9 +1,11 @@
 /** What a broker writes into its log over its life. */
 import { readFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
 import { silentLogger, type Logger } from '../../src/base/logger.ts'
 import { LostLeaders } from '../../src/broker/log-lines/lost-leaders.ts'
+import { describeQuorum } from '../../src/protocol/apis/describe-quorum.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { createTopic, deleteTopic } from './requests.ts'
 
@@ -24,6 +26,24 @@ t.test('start, topics and stop', async t => {
   t.match(line('topic created'), { topic: 'orders', partitions: 3, replicas: 1, config: { 'retention.ms': '60000' } })
   t.match(line('topic deleted'), { topic: 'orders' })
   t.match(lines.at(-1), { msg: 'RingMQ has stopped in order' })
+})
+
+t.test('a client that is disconnected again and again causes one warning', async t => {
+  const loggingFile = join(await temporaryFolder(t), 'ringmq.log')
+  const broker = await openBroker(t, { dataDir: 'memory', loggingLevel: 'warn', loggingFile })
+  await Promise.all(Array.from({ length: 30 }, async (_, i) => {
+    const socket = connect(broker.port, '127.0.0.1').on('error', () => {})
+    socket.resume().write(Uint8Array.of(127, 0, 0, i))
+    await new Promise(resolve => socket.on('close', resolve))
+  }))
+  await broker.close()
+  t.equal(readFileSync(loggingFile, 'utf8').match(/connection closed: a frame of/g)?.length, 1)
+})
+
+t.test('a broker without a port for other brokers names no listener in DescribeQuorum', async t => {
+  const client = await openClient(t, await openBroker(t, { dataDir: 'memory' }))
+  const { nodes } = await client.call(describeQuorum, 2, { topics: [{ name: '__cluster_metadata', partitions: [{ index: 0 }] }] })
+  t.strictSame(nodes.map(({ listeners }) => listeners), [[]])
 })
 
 t.test('a start that fails', async t => {

@@ -345,7 +345,7 @@ export class Active {
   #finalize (out: Outbox): void {
     const level = commonLevel(this.state)
     if (level === this.state.featureLevel) return
-    this.#options.note({ level }, 'all brokers can work at a higher feature level: it is final')
+    this.#options.note({ featureLevel: level }, 'all brokers can work at a higher feature level: it is final')
     this.#commitQuietly([{ kind: 'feature-finalized', level }, ...groupsToCome(level, this.#topicContext)], out)
   }
 

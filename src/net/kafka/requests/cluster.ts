@@ -73,7 +73,10 @@ export function handleDescribeQuorum (exchange: Exchange, request: RequestOf<typ
     ({ errorCode, errorMessage, leader, term, highWatermark, voters, observers, brokers }: QuorumDescribed): Response => {
       const replica = (member: QuorumMember): NonNullable<Partition['currentVoters']>[number] => replicaState(member, { leader, highWatermark, nowMs: context.options.wallMs?.() ?? -1 })
       const listeners = brokers.filter(({ nodeId }) => voters.some(voter => voter.nodeId === nodeId))
-        .map(({ nodeId, raftHost, raftPort }) => ({ nodeId, listeners: [{ name: 'CONTROLLER', host: raftHost, port: raftPort }] }))
+        .map(({ nodeId, raftHost, raftPort }) => ({
+          // A broker without `raft_addr` has no listener for other brokers.
+          nodeId, listeners: raftPort === 0 ? [] : [{ name: 'CONTROLLER', host: raftHost, port: raftPort }]
+        }))
       return respond({
         errorCode, errorMessage, leaderId: leader, leaderEpoch: term, highWatermark, currentVoters: voters.map(replica), observers: observers.map(replica)
       }, listeners)
