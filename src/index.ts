@@ -56,7 +56,7 @@ if (nodeProblem !== undefined) throw new Error(nodeProblem)
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
-  const [broker, { unusedOptions }] = await Promise.all([import('./broker/broker.ts'), import('./base/config.ts')])
-  for (const warning of unusedOptions(options)) process.emitWarning(warning, 'RingMQWarning')
+  const [broker, { optionWarnings }] = await Promise.all([import('./broker/broker.ts'), import('./base/config.ts')])
+  for (const warning of optionWarnings(options)) process.emitWarning(warning, 'RingMQWarning')
   return await broker.startBroker(options, hooks)
 }

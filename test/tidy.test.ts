@@ -64,7 +64,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'cli-table3': ['src/cli/'],
   'cli-progress': ['src/cli/'],
   'node:zlib': ['src/record/compression.ts', 'src/base/log-file.ts'],
-  'node:fs': ['src/disk/disk.ts', 'src/disk/descriptors.ts', 'src/base/log-file.ts', 'src/base/log-writer.ts', 'src/cli/'],
+  'node:fs': ['src/disk/disk.ts', 'src/disk/descriptors.ts', 'src/base/log-file.ts', 'src/base/log-writer.ts', 'src/base/home-path.ts', 'src/cli/'],
   'node:fs/promises': ['src/disk/disk.ts', 'src/base/log-file.ts'],
   ioredis: ['src/jobs/redis-storage.ts'],
   '@opentelemetry/api': ['src/client/spans.ts'],

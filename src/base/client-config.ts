@@ -1,7 +1,7 @@
 /** The settings of the command line's client commands: from a file (`client.json`), with flags above it. */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { brokerVariable, unknownVariables } from './config.ts'
-import { brokers, checkValues, ConfigError, doubtfulDurations, duration, type Given, integer, maxInt32, oneOf, path, setting, text, type Values } from './setting.ts'
+import { brokers, checkValues, ConfigError, doubtfulValues, duration, type Given, integer, maxInt32, oneOf, path, setting, text, type Values } from './setting.ts'
 
 export const clientCommands = ['create-topic', 'list-topics', 'describe-topic', 'delete-topic', 'produce', 'consume'] as const
 export type ClientCommand = (typeof clientCommands)[number]
@@ -55,6 +55,6 @@ export function loadClient (flags: ClientFlags, file: ConfigFile | undefined, en
   }
   const config = checkValues(clientSettings, given, problems)
   if (problems.length > 0) throw new ConfigError(problems)
-  warnings.push(...unknownVariables(environment), ...doubtfulDurations(clientSettings, given, config))
+  warnings.push(...unknownVariables(environment), ...doubtfulValues(clientSettings, given, config))
   return { config, given: new Map([...given].map(([name, { from }]) => [name, from])), warnings }
 }

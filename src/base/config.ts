@@ -4,7 +4,7 @@
  */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { suggestion } from './nearest.ts'
-import { address, advertisedAddress, advertisedHost, bindHost, boolean, checkValues, ConfigError, doubtfulDurations, duration, endpoints, type Given, integer, maxInt32, nodeName, oneOf, orUnlimited, path, type Setting, setting, size, text, type Unused, type Values, withoutEffect } from './setting.ts'
+import { address, advertisedAddress, advertisedHost, bindHost, boolean, checkValues, ConfigError, doubtfulValues, duration, endpoints, type Given, integer, maxInt32, nodeName, oneOf, orUnlimited, path, type Setting, setting, size, text, type Unused, type Values, withoutEffect } from './setting.ts'
 
 export { ConfigError }
 
@@ -128,10 +128,9 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
   }
   const config = check(given, problems)
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
-  warnings.push(...unknownVariables(sources.environment ?? {}), ...unusedSettings(places), ...doubtfulDurations(settings, given, config))
+  warnings.push(...unknownVariables(sources.environment ?? {}), ...unusedSettings(places), ...doubtfulValues(settings, given, config))
   const bindAddr = given.get('bindAddr')
   if (bindAddr?.value === '') warnings.push(`${bindAddr.typed ?? settings.bindAddr.key}: empty, so the broker listens on all networks; to say that, write 0.0.0.0`)
-  if (/^~(\/|$)/.test(config.dataDir)) warnings.push(`${given.get('dataDir')!.typed ?? settings.dataDir.key}: the data goes into a folder named "~" in the present one; to mean your home folder, write its whole path`)
   return { config, given: places, warnings }
 }
 
@@ -159,9 +158,13 @@ function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   })
 }
 
-/** Returns a line for each option of a broker inside another program that is not used. */
-export const unusedOptions = (options: object): string[] =>
-  unusedSettings(new Map(Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined).map(([name]) => [name as SettingName, `option ${name}`])))
+/** Returns a line for each option of an embedded broker that is not used, or was probably meant otherwise. */
+export function optionWarnings (options: object): string[] {
+  const known = Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined)
+  const places = new Map(known.map(([name]) => [name as SettingName, `option ${name}`]))
+  const given = new Map(known.map(([name, value]) => [name, { value, from: `option ${name}`, typed: name }]))
+  return [...unusedSettings(places), ...doubtfulValues(settings, given, {})]
+}
 
 const withUnit = (value: unknown, unit: string | undefined): unknown => typeof value === 'number' && value >= 0 && unit !== undefined ? `${value}${unit}` : value
 

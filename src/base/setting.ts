@@ -1,7 +1,8 @@
 /** What a setting is and which kinds of values there are. The one home of valibot: how values are checked is nobody else's business. */
 import * as v from 'valibot'
 import { formatAddress, isHost, isWildcard, parseAddress } from './address.ts'
-import { type DurationUnit, parseDuration, parseSize, type SizeUnit } from './units.ts'
+import { expandHome, homeWarning } from './home-path.ts'
+import { type DurationUnit, durationWarning, parseDuration, parseSize, type SizeUnit } from './units.ts'
 
 /** A kind of value: how it is checked and, in words, what is allowed. */
 export interface Kind<T> {
@@ -11,6 +12,7 @@ export interface Kind<T> {
   readonly unit?: 'ms' | 'B'
   /** The value of a file is taken as it is written, even if it looks like a number: `1.10`, `001`. */
   readonly isText?: true
+  readonly isPath?: true
 }
 
 export interface Setting<T = unknown> extends Kind<T> {
@@ -44,10 +46,10 @@ const numberAsText = (value: unknown): unknown => typeof value === 'number' ? St
 export const text = (allowed: string, lengthMin = 0): Kind<string> => ({
   schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.minLength(lengthMin), v.maxLength(4096))), allowed, isText: true
 })
-/** Of a file or folder. */
+/** The path of a file or folder, in which `~` stands for the home folder. */
 export const path = (allowed: string, lengthMin = 0): Kind<string> => {
   const { schema, ...kind } = text(allowed, lengthMin)
-  return { ...kind, schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value))) }
+  return { ...kind, schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value)), v.transform(expandHome)), isPath: true }
 }
 export const nodeName: Kind<string> = { schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.regex(/^[\w.-]{1,128}$/))), allowed: '1 to 128 letters, digits, ".", "_" or "-"', isText: true }
 export const boolean: Kind<boolean> = {
@@ -152,10 +154,12 @@ const secondMs = 1000
 /** A number without a unit below this was hardly meant in milliseconds where seconds are usual. */
 const doubtfulMs = 100
 
-/** Returns a line for each duration of a file that was probably meant in seconds: `timeout: 5`. */
-export function doubtfulDurations (settings: Record<string, Setting>, given: ReadonlyMap<string, Given>, values: Readonly<Record<string, unknown>>): string[] {
+/** Returns a line for each value that was probably meant otherwise: `timeout: 5` in a file, `6M`, a folder named `~`. */
+export function doubtfulValues (settings: Record<string, Setting>, given: ReadonlyMap<string, Given>, values: Readonly<Record<string, unknown>>): string[] {
   return [...given].flatMap(([name, { value, from, typed }]) => {
-    const { key, unit, fallback } = settings[name]!
+    const { key, unit, fallback, isPath } = settings[name]!
+    const warning = unit === 'ms' ? durationWarning(value) : isPath === true ? homeWarning(String(value)) : undefined
+    if (warning !== undefined) return [`${typed ?? `${key} (from ${from})`}: ${warning}`]
     const isDoubtful = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) && values[name] === Number(value) &&
       Number(value) > 0 && Number(value) < doubtfulMs && (parseDuration(fallback) ?? 0) >= secondMs
     return isDoubtful ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []

@@ -6,6 +6,7 @@
  */
 import type { BrokerConfig } from './config.ts'
 import { readValue, type ReadValue, type ValueRange } from './setting-value.ts'
+import { durationWarning, parseDuration, parseSize } from './units.ts'
 
 export interface TopicSetting extends ValueRange {
   readonly name: string
@@ -94,6 +95,19 @@ export function readTopicSetting (name: string, text: string): ReadValue {
   const read = readValue(text, setting)
   if (read.problem === undefined) return read.value.length <= valueCharsMax ? read : { problem: `${name} would have ${read.value.length} characters, allowed: ${valueCharsMax}` }
   return { problem: `${name} is ${shortened(text)}, allowed: ${read.problem}${setting.reason === undefined ? '' : ` (${setting.reason})`}` }
+}
+
+/**
+ * Converts a value with a unit, such as `7d` or `10MB`, to the plain number that Kafka's protocol requires. Any other
+ * value is returned as it is, for the broker to check.
+ */
+export function withoutUnit (name: string, text: string, warn: (warning: string) => void): string {
+  if (!/[a-z]\s*$/i.test(text)) return text
+  if (name.endsWith('.bytes')) return String(parseSize(text) ?? text)
+  if (!name.endsWith('.ms') && name !== 'ringmq.delay.max') return text
+  const warning = durationWarning(text)
+  if (warning !== undefined) warn(`${name}: ${warning}`)
+  return String(parseDuration(text) ?? text)
 }
 
 /** Returns a stored value as clients can read it: earlier versions stored numbers in spellings that only `Number` understands. */

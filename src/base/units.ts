@@ -1,4 +1,4 @@
-/** Durations and sizes as people write them: `5s`, `10ms`, `64MiB`. A number without a unit counts in `bare` units. */
+/** Durations and sizes as people write them: `5s`, `1h 30m`, `30 minutes`, `PT1H`, `64MiB`. */
 const durationMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 const sizeBytes = { B: 1, KB: 1000, MB: 1e6, GB: 1e9, TB: 1e12, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3, TiB: 1024 ** 4 } as const
 export type DurationUnit = keyof typeof durationMs
@@ -9,23 +9,68 @@ export type SizeUnit = keyof typeof sizeBytes
  */
 export const timeMsMin = 1e11
 
-/** Milliseconds, or undefined when `value` is no duration. Fractions of a millisecond are rounded. */
+/** Months and years are missing because their length varies. */
+const durationWords: ReadonlyArray<[spellings: RegExp, ms: number]> = [
+  [/^(ms|msecs?|millis|milliseconds?)$/i, durationMs.ms],
+  [/^(s|secs?|seconds?)$/i, durationMs.s],
+  [/^(m|mins?|minutes?)$/i, durationMs.m],
+  [/^(h|hrs?|hours?)$/i, durationMs.h],
+  [/^(d|days?)$/i, durationMs.d],
+  [/^(w|weeks?)$/i, 7 * durationMs.d]
+]
+const numberPattern = /^\d+(\.\d+)?$/
+const durationPart = /(\d+(?:\.\d+)?)\s*([a-z]+)(?:(?:,?\s+and\s+|,?\s*)(?=\d)|$)/giy
+/** ISO 8601, as Kafka's tools take it. Its M before the T is months, which this does not match. */
+const isoDuration = /^P(?=.)(\d+W)?(\d+D)?(?:T(?=.)(\d+H)?(\d+M)?(\d+(?:\.\d+)?S)?)?$/i
+
+/**
+ * Returns milliseconds, rounded, or undefined when `value` is no duration. Several parts go from the largest unit to
+ * the smallest.
+ *
+ * @param bare  the unit of a number that has none
+ */
 export function parseDuration (value: unknown, bare: DurationUnit = 'ms'): number | undefined {
-  return parseScaled(value, durationMs, bare)
+  if (typeof value !== 'string') return scaled(value, durationMs[bare])
+  const trimmed = value.trim()
+  if (numberPattern.test(trimmed)) return scaled(Number(trimmed), durationMs[bare])
+  const text = isoDuration.exec(trimmed)?.slice(1).join('') ?? trimmed
+  let sumMs = 0
+  let previousUnitMs = Infinity
+  let end = 0
+  for (const [part, count, word] of text.matchAll(durationPart)) {
+    const unitMs = durationWords.find(([spellings]) => spellings.test(word!))?.[1]
+    if (unitMs === undefined || unitMs >= previousUnitMs) return undefined
+    sumMs += Number(count) * unitMs
+    previousUnitMs = unitMs
+    end += part.length
+  }
+  return end > 0 && end === text.length ? Math.round(sumMs) : undefined
 }
 
-/** Bytes, or undefined when `value` is no size. `K`, `M`, `G`, `T` alone mean KiB, MiB, GiB, TiB. */
+/** Returns a warning for a duration such as `6M`, which is six minutes and may have been meant as six months. */
+export function durationWarning (value: unknown): string | undefined {
+  const count = typeof value === 'string' ? /^\s*(\d+(?:\.\d+)?)\s*M\s*$/.exec(value)?.[1] : undefined
+  if (count === undefined) return undefined
+  const days = Math.round(Number(count) * 30)
+  return `${count}M means minutes, not months; write ${count}m for minutes, or ${days}d for about that many months`
+}
+
+/**
+ * Returns bytes, or undefined when `value` is no size. `K`, `M`, `G`, `T` and `Ki`, `Mi` … mean KiB, MiB and so on.
+ *
+ * @param bare  the unit of a number that has none
+ */
 export function parseSize (value: unknown, bare: SizeUnit = 'B'): number | undefined {
-  return parseScaled(typeof value === 'string' ? value.replace(/(?<=\d\s*)([kmgt])$/i, '$1iB') : value, sizeBytes, bare)
+  if (typeof value !== 'string') return scaled(value, sizeBytes[bare])
+  const [, count, word] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(value.trim()) ?? []
+  if (word === undefined) return undefined
+  const name = (word === '' ? bare : word).toLowerCase().replace(/^([kmgt])i?$/, '$1ib').replace(/^bytes?$/, 'b')
+  const unitBytes = Object.entries(sizeBytes).find(([unit]) => unit.toLowerCase() === name)?.[1]
+  return unitBytes === undefined ? undefined : scaled(Number(count), unitBytes)
 }
 
-function parseScaled (value: unknown, scales: Record<string, number>, bare: string): number | undefined {
-  if (typeof value === 'number') return Number.isFinite(value) && value >= 0 ? Math.round(value * scales[bare]!) : undefined
-  if (typeof value !== 'string') return undefined
-  const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(value.trim())
-  if (match === null) return undefined
-  const unit = match[2] === '' ? bare : Object.keys(scales).find(name => name.toLowerCase() === match[2]!.toLowerCase())
-  return unit === undefined ? undefined : Math.round(Number(match[1]) * scales[unit]!)
+function scaled (value: unknown, scale: number): number | undefined {
+  return typeof value === 'number' && Number.isFinite(value) && value >= 0 ? Math.round(value * scale) : undefined
 }
 
 /** `5s`, `90m`: in the largest unit that leaves a whole number, as {@link parseDuration} reads it. */

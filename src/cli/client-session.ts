@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander'
 import { formatAddress } from '../base/address.ts'
 import { type ClientConfig, loadClient, type LoadedClientConfig } from '../base/client-config.ts'
 import type { ConfigFile } from '../base/config-file.ts'
+import { expandHome } from '../base/home-path.ts'
 import type { LogOutput, Logger } from '../base/logger.ts'
 import { decodeText } from '../base/text-encoding.ts'
 import type { Cluster } from '../client/cluster.ts'
@@ -67,7 +68,7 @@ export function addClientFlags (command: Command, uses: readonly string[]): Comm
 
 export function readConfigFile (path: string): ConfigFile {
   try {
-    return { text: decodeText(readFileSync(path)), name: path }
+    return { text: decodeText(readFileSync(expandHome(path))), name: path }
   } catch (error) {
     throw new CliError(`cannot read the configuration ${path}: ${(error as Error).message}`)
   }

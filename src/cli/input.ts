@@ -1,5 +1,6 @@
 /** Files and stdin, which commands read line by line. */
 import { statSync } from 'node:fs'
+import { expandHome } from '../base/home-path.ts'
 import { markedEncoding } from '../base/text-encoding.ts'
 import { CliError } from './failure.ts'
 
@@ -21,7 +22,8 @@ function isWindowsText (beginning: Buffer): boolean {
 
 export interface InputFile { readonly path: string, readonly bytes: number }
 
-export function openFile (path: string): InputFile {
+export function openFile (typed: string): InputFile {
+  const path = expandHome(typed)
   try {
     const status = statSync(path)
     if (status.isDirectory()) throw new Error('it is a folder')

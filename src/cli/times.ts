@@ -1,8 +1,10 @@
 /** Dates and durations, as users type them in flags and as commands print them. */
-import { parseDuration } from '../base/units.ts'
+import { durationWarning, parseDuration } from '../base/units.ts'
 import { CliError, exitCode } from './failure.ts'
+import { printNote } from './output.ts'
 
-const momentPattern = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\d)?)?$/
+/** The day, the time and the zone of ISO 8601, also with the spaces that databases and `date` put between them. */
+const momentPattern = /^(\d{4}-\d\d-\d\d)(?:(?:T|\s+)(\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)\s*(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?)?)?$/i
 
 /**
  * Milliseconds since 1970. Without a time zone it is UTC, as in Kafka's own tools.
@@ -10,8 +12,9 @@ const momentPattern = /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\
  * @throws CliError
  */
 export function parseMoment (flag: string, text: string, allowed = 'a time such as 2026-12-31T18:00:00Z'): number {
-  const [, day, time, , , zone] = momentPattern.exec(text) ?? []
-  const ms = day !== undefined && isDay(day) ? Date.parse(time === undefined || zone !== undefined ? text : `${text}Z`) : NaN
+  const [, day, time = '00:00', zoneHours = '+00', zoneMinutes = '00'] = momentPattern.exec(text.trim()) ?? []
+  const iso = `${day}T${time.replace(/^\d:/, '0$&')}${zoneHours}:${zoneMinutes}`
+  const ms = day !== undefined && isDay(day) ? Date.parse(iso) : NaN
   return Number.isNaN(ms) ? refuse(flag, text, allowed) : ms
 }
 
@@ -21,15 +24,12 @@ function isDay (day: string): boolean {
   return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(day)
 }
 
-const isoPattern = /^P(?=.)(?:(\d+)W)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
-const isoUnitsMs = [7 * 86_400_000, 86_400_000, 3_600_000, 60_000, 1000]
-
-/** Milliseconds: `1h` as everywhere in this program, or `PT1H` as in Kafka's own tools. @throws CliError */
+/** Returns the milliseconds of a duration with a unit, such as `1h 30m` or `PT1H`. @throws CliError */
 export function parseSpan (flag: string, text: string): number {
-  const iso = isoPattern.exec(text)
-  if (iso !== null) return isoUnitsMs.reduce((sum, unitMs, i) => sum + Number(iso[i + 1] ?? 0) * unitMs, 0)
+  const warning = durationWarning(text)
+  if (warning !== undefined) printNote(`ringmq: ${flag}: ${warning}`)
   // A number alone could be meant in any unit, but 0 is the same in all.
-  return (/[a-z]$|^0$/i.test(text) ? parseDuration(text) : undefined) ?? refuse(flag, text, 'a duration such as 30m, 1h or PT1H')
+  return (/[a-z]\s*$|^0$/i.test(text) ? parseDuration(text) : undefined) ?? refuse(flag, text, 'a duration such as 30m, 1h or PT1H')
 }
 
 /** What a flag may be, where it is something else. */

@@ -2,11 +2,11 @@
 import { ErrorCode } from '../base/error-code.ts'
 import { leadingBroker } from '../base/thread-node.ts'
 import { suggestion } from '../base/nearest.ts'
-import { topicSettings } from '../base/topic-config.ts'
+import { topicSettings, withoutUnit } from '../base/topic-config.ts'
 import { BrokerError } from '../client/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from './client-session.ts'
 import { CliError, exitCode } from './failure.ts'
-import { printJson, printLine } from './output.ts'
+import { printJson, printLine, printNote } from './output.ts'
 import { plural, Table } from './table.ts'
 import { commandLine } from './version.ts'
 
@@ -31,7 +31,7 @@ interface Setting { readonly name: string, readonly value: string }
 function settingsOf ({ settings = [] }: ClientFlags): Setting[] {
   return settings.map(word => {
     const [name = '', ...value] = word.split('=')
-    return { name, value: value.join('=') }
+    return { name, value: withoutUnit(name, value.join('='), warning => printNote(`ringmq: ${warning}`)) }
   })
 }
 

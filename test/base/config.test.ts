@@ -1,10 +1,12 @@
 import fc from '../properties.ts'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
 import t from 'tap'
 import { pageWithTable } from '../../scripts/configuration-table.ts'
 import { loadClientConfig } from '../../src/base/client-config.ts'
 import { isClientFile } from '../../src/base/config-file.ts'
-import { brokerConfig, ConfigError, loadConfig, settingFlag, settingNames, settings, settingVariable } from '../../src/base/config.ts'
+import { brokerConfig, ConfigError, loadConfig, optionWarnings, settingFlag, settingNames, settings, settingVariable } from '../../src/base/config.ts'
 import { systemLimits } from '../../src/runtime/system-options.ts'
 
 const file = (text: string): { text: string, name: string } => ({ text, name: 'broker.yaml' })
@@ -122,7 +124,7 @@ t.test('empty variables', async t => {
 })
 
 t.test('a home folder that nobody expands is told', async t => {
-  t.match(loadConfig({ flags: { dataDir: '~/data' } }).warnings, [/^--data-dir: the data goes into a folder named "~"/])
+  t.match(loadConfig({ flags: { logRetentionMs: '6M' } }), { config: { logRetentionMs: 360_000 }, warnings: [/^--log-retention-ms: 6M means minutes/] })
   t.same(loadConfig({ flags: { dataDir: 'data~' } }).warnings, [])
 })
 
@@ -209,4 +211,22 @@ t.test('client configuration', async t => {
   const environment = { RINGMQ_BROKER: 'a:1,b' }
   t.same(loadClientConfig({}, file(text), environment).brokerAddrs, ['a:1', 'b'])
   t.same(loadClientConfig({ brokerAddrs: 'c' }, file(text), environment).brokerAddrs, ['c'])
+})
+
+t.test('~ is the home folder, unless a folder of that name holds the data', async t => {
+  const before = process.cwd()
+  process.chdir(t.testdir())
+  try {
+    const flags = { dataDir: '~/data', logDir: '~/logs' }
+    const logDir = join(homedir(), 'logs')
+    t.has(loadConfig({ flags }).config, { dataDir: join(homedir(), 'data'), logDir })
+    t.same(loadConfig({ flags }).warnings, [])
+    mkdirSync('./~/data', { recursive: true })
+    const { config, warnings } = loadConfig({ flags })
+    t.has(config, { dataDir: resolve('./~/data'), logDir })
+    t.match(warnings, [/^--data-dir: .*~.data is used because it exists; to use .* move it there/])
+    t.match(optionWarnings(flags), [/^dataDir: .* is used because it exists/])
+  } finally {
+    process.chdir(before)
+  }
 })

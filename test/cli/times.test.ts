@@ -1,5 +1,5 @@
 import t from 'tap'
-import { parseMoment, spanAsText } from '../../src/cli/times.ts'
+import { parseMoment, parseSpan, spanAsText } from '../../src/cli/times.ts'
 
 t.test('spans have their two largest units', async t => {
   const cases: ReadonlyArray<[ms: number, text: string]> = [
@@ -14,4 +14,20 @@ t.test('a moment is UTC without a time zone, and its day exists', async t => {
   t.equal(parseMoment('--at', '2026-12-24T10:00'), Date.UTC(2026, 11, 24, 10))
   t.equal(parseMoment('--at', '2026-12-31T23:30-01:00'), Date.UTC(2027, 0, 1, 0, 30))
   for (const text of ['2026-02-29', '2026-02-30T10:00Z', '2026-04-31', '2026-13-01', '2026-12-24T25:00']) t.throws(() => parseMoment('--at', text), { message: /is not allowed/ }, text)
+})
+
+t.test('a moment may have the spaces that people and databases write', async t => {
+  const spellings = [
+    '2026-12-31 18:00', '2026-12-31 18:00:00 UTC', '2026-12-31t18:00z', '2026-12-31 19:00:00+01', '2026-12-31 19:00 +0100',
+    ' 2026-12-31 18:00:00.000 ', '2026-12-31 9:00 -09:00'
+  ]
+  for (const text of spellings) t.equal(parseMoment('--at', text), Date.UTC(2026, 11, 31, 18), text)
+  t.throws(() => parseMoment('--at', '2026-12-31 18:00 CET'), { message: /is not allowed/ })
+})
+
+t.test('a span that a command prints can be given to a flag', async t => {
+  for (const ms of [250, 61_000, 5_400_000, 93_600_000]) t.equal(parseSpan('--after', spanAsText(ms)), ms)
+  const notes = t.capture(console, 'error')
+  t.equal(parseSpan('--after', '6M'), 360_000)
+  t.match(notes(), [{ args: [/^ringmq: --after: 6M means minutes/] }])
 })

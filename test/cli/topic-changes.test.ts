@@ -21,6 +21,18 @@ t.test('both names do the same', async t => {
   t.match(await run('topic', 'describe', '--topic', 'both'), { code: 4, stderr: /^ringmq: there is no topic both;/ })
 })
 
+t.test('settings of a topic may have units', async t => {
+  const settings = ['retention.ms=7d', 'retention.bytes=10MB', 'segment.ms=1h 30m', 'ringmq.delay.max=6M']
+  t.match(await run('topic', 'create', '--topic', 'units', ...settings.flatMap(setting => ['--config', setting])), {
+    code: 0, stderr: /^ringmq: ringmq.delay.max: 6M means minutes/
+  })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'segment.bytes=1 MiB'), { code: 0 })
+  t.strictSame(JSON.parse((await run('topic', 'describe', '--topic', 'units', '--json')).stdout).settings, {
+    'retention.ms': '604800000', 'retention.bytes': '10000000', 'segment.ms': '5400000', 'ringmq.delay.max': '360000', 'segment.bytes': '1048576'
+  })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), { code: 7, stderr: /retention.ms is 10MB, allowed/ })
+})
+
 t.test('partitions are added, never taken away', async t => {
   await createTopic(client, 'grows', 2)
   t.same(await run('topic', 'add-partitions', '--topic', 'grows', '--partitions', '5'), { code: 0, stdout: 'topic grows has 5 partitions now\n', stderr: '' })
