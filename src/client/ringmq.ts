@@ -8,6 +8,7 @@ import { DelayedProducer } from './delayed-producer.ts'
 import { RingMQError } from './error.ts'
 import type { OpenClient } from './open-client.ts'
 import { OrderedProducer, type OrderedProducerOptions, orderedOptions } from './ordered-producer.ts'
+import type { OrderedWriter } from './ordered-writer.ts'
 import { Producer, type ProducerParts } from './producer.ts'
 import { type ProducerOptions, producerSettings } from './producer-options.ts'
 import { Reader, type ReaderOptions } from './reader.ts'
@@ -30,6 +31,8 @@ export class RingMQ {
   readonly #delayedProducer = new DelayedProducer(async () => (await this.#open()).delayed)
   /** By transactional id, and those without by their settings; the oldest first. */
   readonly #producers = new Map<string, { readonly producer: Producer, readonly settings: string }>()
+  /** By their settings, the oldest first. */
+  readonly #orderedProducers = new Map<string, OrderedProducer>()
   #opened: Promise<OpenClient> | undefined
   #isClosed = false
 
@@ -82,13 +85,11 @@ export class RingMQ {
     }
     let parts: Promise<ProducerParts> | undefined
     const producer = new Producer(settings, async () => await (parts ??= this.#open().then(({ produce }) => produce(settings))))
-    if (this.#producers.size >= producersMax) this.#producers.delete(this.#producers.keys().next().value!)
-    this.#producers.set(name, { producer, settings: text })
-    return producer
+    return remember(this.#producers, name, { producer, settings: text }).producer
   }
 
   /**
-   * Sends messages that stay in order within their message group.
+   * Sends messages that stay in order within their message group. It is the same one each time for the same options.
    *
    * @example
    * const producer = client.orderedProducer()
@@ -97,7 +98,9 @@ export class RingMQ {
    */
   orderedProducer (options?: OrderedProducerOptions): OrderedProducer {
     const settings = producerSettings(orderedOptions(options))
-    return new OrderedProducer(async () => (await this.#open()).produceOrdered(settings))
+    const name = JSON.stringify(settings)
+    const load = async (): Promise<OrderedWriter> => (await this.#open()).produceOrdered(settings)
+    return this.#orderedProducers.get(name) ?? remember(this.#orderedProducers, name, new OrderedProducer(load))
   }
 
   /**
@@ -170,4 +173,11 @@ export class RingMQ {
     this.#opened ??= import('./open-client.ts').then(({ openClient }) => openClient(this.#cluster))
     return await this.#opened
   }
+}
+
+/** Adds a producer to a cache, and forgets the oldest one if the cache is full. */
+function remember<T> (producers: Map<string, T>, name: string, producer: T): T {
+  if (producers.size >= producersMax) producers.delete(producers.keys().next().value!)
+  producers.set(name, producer)
+  return producer
 }
