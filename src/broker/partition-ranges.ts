@@ -66,7 +66,7 @@ async function askActors (network: Network, partitions: readonly WantedPartition
 
 /** Runs `read` with a connection to the broker, as far as that answers. */
 async function askBroker ({ nodeId, host, port }: BrokerImage, read: (ask: Ask) => Promise<void>): Promise<void> {
-  const connection = new Connection({ host, port }, silenceMsMax, nodeId)
+  const connection = new Connection({ host, port }, { silenceMs: silenceMsMax, node: nodeId })
   try {
     await read(async (partitions, timestamp) => {
       const offsets: Offsets = new Map()

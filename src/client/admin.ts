@@ -2,7 +2,9 @@
 import { leadingBroker } from '../base/thread-node.ts'
 import { optionsProblem, topicProblem } from './arguments.ts'
 import type { PartitionInfo } from './cluster.ts'
-import { invalidArgument, RingMQError } from './error.ts'
+import { ConnectionError } from './connection-error.ts'
+import { retrying } from './deadlines.ts'
+import { invalidArgument } from './error.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { OpenClient } from './open-client.ts'
 
@@ -73,13 +75,13 @@ export class Admin {
     for (const [what, count] of Object.entries({ partitions, replicas })) if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
     await this.#run(async ({ router: { cluster } }) => {
       await cluster.createTopic(name, partitions, replicas, Object.entries(config).map(([name, value]) => ({ name, value: String(value) })))
-      await cluster.topic(name)
+      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(name)))
     })
   }
 
   /** Returns all topics, by name, without those that brokers keep for themselves. */
   async listTopics (): Promise<TopicSummary[]> {
-    const topics = await this.#run(async ({ router: { cluster } }) => await cluster.topics(null))
+    const topics = await this.#read(async ({ router: { cluster } }) => await cluster.topics(null))
     return topics.filter(({ internal }) => !internal).toSorted((a, b) => a.name < b.name ? -1 : 1)
       .map(({ name, partitions }) => ({ name, partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 0 }))
   }
@@ -90,7 +92,8 @@ export class Admin {
    * @example const { partitions, config } = await admin.getTopicInfo('orders')
    */
   async getTopicInfo (name: string): Promise<TopicDetails> {
-    return await this.#ofTopic(name, async ({ router: { cluster } }) => {
+    requireTopic(name)
+    return await this.#read(async ({ router: { cluster } }) => {
       const { topic: { id, partitions }, offsets } = await cluster.topicWithOffsets(name, ({ partitions }) => partitions.map(({ index }) => index))
       const settings = await cluster.topicSettings(name)
       return {
@@ -149,7 +152,7 @@ export class Admin {
 
   /** Returns the consumer groups of all brokers, by name. */
   async listGroups (): Promise<GroupSummary[]> {
-    return await this.#run(async ({ router }) => await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list())
+    return await this.#read(async ({ router }) => await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list())
   }
 
   /**
@@ -158,7 +161,7 @@ export class Admin {
    * @example const { members, offsets } = await admin.getGroupInfo('mails') ?? {}
    */
   async getGroupInfo (group: string): Promise<GroupDetails | undefined> {
-    return await this.#run(async ({ router }) => {
+    return await this.#read(async ({ router }) => {
       const admin = new (await import('./group-admin.ts')).GroupAdmin(router.cluster)
       const found = await admin.find(group)
       return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group) }
@@ -171,23 +174,42 @@ export class Admin {
   }
 
   async #ofTopic<T> (name: string, work: (client: OpenClient) => Promise<T>): Promise<T> {
-    const problem = topicProblem(name)
-    if (problem !== undefined) throw problem
+    requireTopic(name)
     return await this.#run(work)
   }
 
+  /** Runs a change. Repeating it could fail although it is done, so only the search for a live broker is retried. */
   async #run<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
+    return await this.#admit(async client => {
+      const { cluster } = client.router
+      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.brokers()))
+      return await work(client)
+    })
+  }
+
+  /** Runs work that changes nothing, again if a connection fails. */
+  async #read<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
+    return await this.#admit(async client => await retrying(
+      client.router.cluster.timeoutMs,
+      async inTime => await inTime(work(client)),
+      error => error instanceof ConnectionError
+    ))
+  }
+
+  async #admit<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     const client = await this.#load()
     client.admission.enter(0)
     try {
-      const { cluster } = client.router
-      const { retrying } = await import('./cluster.ts')
-      await retrying(cluster.timeoutMs, async () => await cluster.any(), error => error instanceof RingMQError && error.canRetry)
       return await work(client)
     } finally {
       client.admission.leave(0)
     }
   }
+}
+
+function requireTopic (name: string): void {
+  const problem = topicProblem(name)
+  if (problem !== undefined) throw problem
 }
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0

@@ -1,6 +1,6 @@
 /** One question to one partition, by the APIs that have their answers in the same places. */
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
-import { BrokerError, check } from './broker-error.ts'
+import { BrokerError, checkTopic } from './broker-error.ts'
 import { askOwn } from './own-api.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
@@ -23,7 +23,7 @@ export async function askPartition<A extends AnyApi> (router: TopicRouter, api: 
       const request = { ...more, topics: [{ topicId: id.replaceAll('-', ''), partitions: [partition] }] } as RequestToWrite<A>
       const { topics } = await askOwn(connection, api, request) as { topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionAnswer<A>> }> }
       const answer = topics[0]!.partitions[0]!
-      check(answer.errorCode, answer.errorMessage)
+      checkTopic(topic.name, answer.errorCode, answer.errorMessage)
       return answer
     })
   } catch (error) {

@@ -1,7 +1,7 @@
 /** What a cluster holds and who leads what, and the connections to its brokers. */
 import { formatAddress, type HostPort } from '../base/address.ts'
 import { ErrorCode } from '../base/error-code.ts'
-import type { ResponseToRead } from '../protocol/api.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import { createTopics } from '../protocol/apis/create-topics.ts'
 import { deleteTopics } from '../protocol/apis/delete-topics.ts'
 import { describeConfigs } from '../protocol/apis/describe-configs.ts'
@@ -9,11 +9,13 @@ import { incrementalAlterConfigs } from '../protocol/apis/incremental-alter-conf
 import { initProducerId } from '../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../protocol/apis/list-offsets.ts'
 import { metadata } from '../protocol/apis/metadata.ts'
-import { BrokerError, check } from './broker-error.ts'
-import { Connection } from './connection.ts'
+import { BrokerError, check, checkTopic, topicError } from './broker-error.ts'
+import { Connection, type ConnectionOptions, defaultClientId } from './connection.ts'
 import { ClosedError } from './connection-error.ts'
-import { tellOfRetry } from './diagnostics.ts'
+import { retrying } from './deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
+
+export { retrying }
 
 export interface PartitionInfo {
   /** The number of the partition, from 0. */
@@ -41,6 +43,8 @@ export interface ClusterOptions {
   readonly timeoutMs: number
   /** Longest wait for one answer: then the broker may hang, and another is asked. `timeoutMs` by default. */
   readonly answerMs?: number
+  /** Names the program in each request. */
+  readonly clientId?: string | undefined
 }
 
 /** Most topics an answer of this client's is asked for at once; a list of all comes in one answer whatever its length. */
@@ -54,6 +58,7 @@ const usualMessageBytesMax = 1048588
 export class Cluster {
   readonly timeoutMs: number
   readonly answerMs: number
+  readonly clientId: string
   readonly #bootstrap: readonly HostPort[]
   #nodes = new Map<number, HostPort>()
   /** One for each address. */
@@ -65,12 +70,15 @@ export class Cluster {
   constructor (options: ClusterOptions) {
     this.timeoutMs = options.timeoutMs
     this.answerMs = options.answerMs ?? options.timeoutMs
+    this.clientId = options.clientId ?? defaultClientId
     this.#bootstrap = options.brokers
   }
 
   /** The same cluster, by connections of its own. @param answerMsMax  they do not wait longer for an answer */
   apart (answerMsMax = Infinity): Cluster {
-    return new Cluster({ brokers: [...this.#bootstrap, ...this.#nodes.values()], timeoutMs: this.timeoutMs, answerMs: Math.min(this.answerMs, answerMsMax) })
+    const { timeoutMs, clientId } = this
+    const brokers = [...this.#bootstrap, ...this.#nodes.values()]
+    return new Cluster({ brokers, timeoutMs, clientId, answerMs: Math.min(this.answerMs, answerMsMax) })
   }
 
   /** Returns an open connection to any broker, or opens one. @throws ConnectionError  no broker can be reached; the error is that of the first */
@@ -103,7 +111,30 @@ export class Cluster {
   async openTo (node: number, answerMs = this.answerMs): Promise<Connection> {
     if (this.#closed) throw new ClosedError()
     const { address, namedAs } = this.#addressOf(node)
-    const connection = new Connection(address, answerMs, namedAs)
+    return await this.#openApart(address, { silenceMs: answerMs, node: namedAs })
+  }
+
+  /**
+   * Sends a request that a broker may work on for the whole `timeoutMs`, such as one that creates many partitions.
+   * It gets a connection of its own, because it would hold up the responses to all requests behind it.
+   *
+   * @param node  the broker to ask; any by default
+   */
+  async askSlow<A extends AnyApi> (
+    api: A, version: number, request: RequestToWrite<A>, node?: number
+  ): Promise<ResponseToRead<A>> {
+    const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
+    const connection = await this.#openApart(address, { silenceMs: this.timeoutMs, node: namedAs })
+    try {
+      return await connection.ask(api, version, request)
+    } finally {
+      connection.close()
+    }
+  }
+
+  async #openApart (address: HostPort, options: ConnectionOptions): Promise<Connection> {
+    if (this.#closed) throw new ClosedError()
+    const connection = new Connection(address, { ...options, clientId: this.clientId })
     this.#apart = this.#apart.filter(({ isOpen }) => isOpen).concat(connection)
     return await connection.opened()
   }
@@ -125,7 +156,10 @@ export class Cluster {
     const name = formatAddress(address)
     let connection = this.#connections.get(name)
     if (connection === undefined || !connection.isOpen) {
-      connection = new Connection(address, this.answerMs, node)
+      const { answerMs: silenceMs, timeoutMs, clientId } = this
+      connection = new Connection(address, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs), node, clientId })
+      // `any` prefers the oldest connection: a new one to a frozen broker looks as good as any other.
+      this.#connections.delete(name)
       this.#connections.set(name, connection)
     }
     return connection.opened()
@@ -156,20 +190,20 @@ export class Cluster {
   async topic (name: string, create = false): Promise<TopicInfo> {
     return retrying(this.timeoutMs, async () => {
       const [topic] = await this.topics([name], create)
-      if (topic === undefined) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-      if (topic.partitions.length === 0 || topic.partitions.some(({ leader }) => leader < 0)) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE)
+      if (topic === undefined) throw topicError(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      if (topic.partitions.length === 0 || topic.partitions.some(({ leader }) => leader < 0)) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
       return topic
     }, error => error instanceof BrokerError && (error.code === 'LEADER_NOT_AVAILABLE' || (create && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')))
   }
 
   async createTopic (name: string, partitions: number, replicas: number, settings: ReadonlyArray<{ name: string, value: string }> = []): Promise<void> {
-    const answer = await (await this.any()).ask(createTopics, 7, { topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }], timeoutMs: this.timeoutMs })
-    for (const topic of answer.topics) check(topic.errorCode, topic.errorMessage)
+    const answer = await this.askSlow(createTopics, 7, { topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }], timeoutMs: this.timeoutMs })
+    for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
   }
 
   async deleteTopic (name: string): Promise<void> {
-    const answer = await (await this.any()).ask(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
-    for (const topic of answer.topics) check(topic.errorCode, topic.errorMessage)
+    const answer = await this.askSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
+    for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
   }
 
   /** The settings that were made for this topic alone. */
@@ -177,7 +211,7 @@ export class Cluster {
     const topicSource = 1
     const answer = await (await this.any()).ask(describeConfigs, 4, { resources: [{ resourceType: topicResource, resourceName: name }] })
     return answer.results.flatMap(result => {
-      check(result.errorCode, result.errorMessage)
+      checkTopic(name, result.errorCode, result.errorMessage)
       return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({ name, value: value ?? '' }))
     })
   }
@@ -188,7 +222,7 @@ export class Cluster {
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
     await retrying(this.timeoutMs, async () => {
       const answer = await (await this.any()).ask(incrementalAlterConfigs, 1, { resources: [{ resourceType: topicResource, resourceName: topic, configs }], validateOnly: false })
-      for (const { errorCode, errorMessage } of answer.resources) check(errorCode, errorMessage)
+      for (const { errorCode, errorMessage } of answer.resources) checkTopic(topic, errorCode, errorMessage)
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
 
@@ -224,7 +258,7 @@ export class Cluster {
         const asked = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
         const answer = await (await this.to(node)).ask(listOffsets, 6, { isolationLevel: isolationLevels[isolation], topics: [{ name: topic.name, partitions: asked }] })
         for (const partition of answer.topics.flatMap(({ partitions }) => partitions)) {
-          check(partition.errorCode)
+          checkTopic(topic.name, partition.errorCode)
           found.set(partition.index, partition.offset)
         }
       }
@@ -233,11 +267,12 @@ export class Cluster {
   }
 
   async producerIdentity (): Promise<ProducerIdentity> {
-    return retrying(this.timeoutMs, async () => {
-      const answer = await (await this.any()).ask(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs })
+    return retrying(this.timeoutMs, async inTime => {
+      const connection = await inTime(this.any())
+      const answer = await inTime(connection.ask(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
       check(answer.errorCode)
       return { producerId: answer.producerId, epoch: answer.producerEpoch }
-    }, error => error instanceof BrokerError && error.canRetry)
+    })
   }
 
   /** Closes all connections at once. Waiting requests fail with a {@link ClosedError}. */
@@ -251,7 +286,7 @@ export class Cluster {
 const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
 
 function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): TopicInfo {
-  check(topic.errorCode)
+  checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode)
   const partitions = topic.partitions.map(({ index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }) => ({
     index, leader: leaderId, leaderEpoch, replicas: replicaNodes, inSync: isrNodes, offline: offlineReplicas
   }))
@@ -260,19 +295,3 @@ function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): T
 
 /** As other tools write a UUID. */
 const dashed = (uuid: string): string => uuid.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
-
-const retryPauseMs = 100
-
-/** Repeats `attempt` until it succeeds, fails for good, or `timeoutMs` have passed; then its last error is thrown. */
-export async function retrying<T> (timeoutMs: number, attempt: () => Promise<T>, canRetry: (error: unknown) => boolean): Promise<T> {
-  const deadline = AbortSignal.timeout(timeoutMs)
-  for (;;) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (deadline.aborted || error instanceof ClosedError || !canRetry(error)) throw error
-      tellOfRetry(error)
-    }
-    await new Promise(resolve => setTimeout(resolve, retryPauseMs))
-  }
-}

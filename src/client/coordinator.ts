@@ -2,9 +2,10 @@
 import { ErrorCode } from '../base/error-code.ts'
 import { findCoordinator } from '../protocol/apis/find-coordinator.ts'
 import { BrokerError, check } from './broker-error.ts'
-import { type BrokerInfo, type Cluster, retrying } from './cluster.ts'
+import type { BrokerInfo, Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionError } from './connection-error.ts'
+import { retrying } from './deadlines.ts'
 
 /** Of FindCoordinator. */
 const keyTypes = { group: 0, transaction: 1 } as const
@@ -35,12 +36,13 @@ export class Coordinator {
    * @param ask  throws for an error in the answer
    */
   async ask<T> (ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>, timeoutMs = this.#cluster.timeoutMs): Promise<T> {
-    return await retrying(timeoutMs, async () => {
+    return await retrying(timeoutMs, async inTime => {
       const known = this.#known ??= this.#find()
       let coordinator: BrokerInfo | undefined
       try {
-        coordinator = await known
-        return await ask(await this.#cluster.to(coordinator.id), coordinator)
+        coordinator = await inTime(known)
+        const connection = await inTime(this.#cluster.to(coordinator.id))
+        return await inTime(ask(connection, coordinator))
       } catch (error) {
         // A search that was refused is not remembered either: the cluster may have such coordinators later.
         if (this.#known === known && (coordinator === undefined || isMove(error))) this.#known = undefined

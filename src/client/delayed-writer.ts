@@ -5,9 +5,10 @@ import type { halfPrepare } from '../protocol/apis/half-prepare.ts'
 import { Codec } from '../record/compression.ts'
 import type { Admission } from './admission.ts'
 import { BatchBuilder } from './batch-builder.ts'
-import { BrokerError } from './broker-error.ts'
+import { BrokerError, topicError } from './broker-error.ts'
 import type { ProducerIdentity } from './cluster.ts'
 import type { Connection } from './connection.ts'
+import { brokerTimeoutMs } from './deadlines.ts'
 import { RingMQError } from './error.ts'
 import { HeaderBlock } from './header-block.ts'
 import { Lane, Lanes, type Load } from './lane.ts'
@@ -46,8 +47,6 @@ const batchBytesMax = 1_000_000
 const ownIdsMax = 500
 /** How often a message is sent again because of others. */
 const roundsMax = 2 * ownIdsMax
-/** Of the wait for an answer: the broker says in time that it cannot do it. */
-const brokerShare = 0.8
 /** The partition does not know what this producer sent before. */
 const forgotten: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])
 
@@ -132,7 +131,7 @@ export class DelayedWriter {
           // A topic that was made anew has seen no batch of this producer.
           if (id !== topicId && sequence > 0) records = builder.finish(Codec.none, identity, sequence = 0)
           topicId = id
-          return await this.#store(connection, id, partition, records)
+          return await this.#store(connection, topic, id, partition, records)
         })
         if (stored.refusal === undefined) sequence = (sequence + builder.count) % 2 ** 31
         return stored
@@ -148,10 +147,10 @@ export class DelayedWriter {
     return new Lane(begin, store)
   }
 
-  async #store (connection: Connection, topicId: string, partition: number, records: Uint8Array): Promise<Stored> {
-    const request = { timeoutMs: Math.ceil(this.#router.cluster.answerMs * brokerShare), topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }] }
+  async #store (connection: Connection, topic: string, topicId: string, partition: number, records: Uint8Array): Promise<Stored> {
+    const request = { timeoutMs: brokerTimeoutMs(this.#router.cluster.answerMs), topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }] }
     const { errorCode, errorMessage, badRecord, baseOffset } = (await askOwn(connection, this.#api, request)).topics[0]!.partitions[0]!
-    const refusal = errorCode === 0 ? undefined : new BrokerError(errorCode, errorMessage)
+    const refusal = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage)
     if (refusal !== undefined && badRecord < 0) throw refusal
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, refusal, badRecord }
   }

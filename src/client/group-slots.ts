@@ -5,9 +5,8 @@
  */
 import { slotCount, slotOf, slotPartitionsMax } from '../base/message-slots.ts'
 import { orderedSlots } from '../protocol/apis/ordered-slots.ts'
-import { check } from './broker-error.ts'
-import { retrying } from './cluster.ts'
-import { RingMQError } from './error.ts'
+import { checkTopic } from './broker-error.ts'
+import { retrying } from './deadlines.ts'
 import { askOwn, orderedMessages } from './own-api.ts'
 import type { TopicRouter } from './topic-router.ts'
 
@@ -97,14 +96,16 @@ export class GroupSlots {
   async #partitionsOf (name: string, slots: readonly number[]): Promise<{ readonly id: string, readonly partitions: readonly number[] }> {
     const { cluster } = this.#router
     let isAgain = false
-    return await retrying(cluster.timeoutMs, async () => {
+    return await retrying(cluster.timeoutMs, async inTime => {
       // There may be another topic of that name by now.
-      const { id } = (isAgain ? undefined : this.#router.get(name)) ?? await this.#router.find(name, true)
+      const { id } = (isAgain ? undefined : this.#router.get(name)) ?? await inTime(this.#router.find(name, true))
       isAgain = true
-      const { errorCode, errorMessage, partitions } = await askOwn(await cluster.any(), orderedSlots, { topicId: id.replaceAll('-', ''), slots }, orderedMessages)
-      check(errorCode, errorMessage)
+      const connection = await inTime(cluster.any())
+      const request = { topicId: id.replaceAll('-', ''), slots }
+      const { errorCode, errorMessage, partitions } = await inTime(askOwn(connection, orderedSlots, request, orderedMessages))
+      checkTopic(name, errorCode, errorMessage)
       return { id, partitions }
-    }, error => error instanceof RingMQError && error.canRetry)
+    })
   }
 
   #of (name: string): TopicSlots {

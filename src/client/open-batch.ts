@@ -1,7 +1,7 @@
 /** A batch that a partition has not answered for yet, and what its failures mean. */
-import { systemClock } from '../base/clock.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { BrokerError } from './broker-error.ts'
+import { hasTimeToRetry, isRetriable } from './deadlines.ts'
 import { RingMQError } from './error.ts'
 import type { Load } from './lane.ts'
 
@@ -25,7 +25,7 @@ export interface OpenBatch extends Load<BatchBuilder, BatchAnswer> {
   /** As it is sent; undefined: without numbers yet. */
   records: Buffer | undefined
   sequence: number
-  /** From then on it is not sent again. Undefined: it has not waited for a leader yet. */
+  /** From then on it is not sent again. Undefined: it is still lingering. */
   deadlineMs: number | undefined
   /** Of the last attempt. */
   failure: unknown
@@ -36,7 +36,6 @@ export interface OpenBatch extends Load<BatchBuilder, BatchAnswer> {
   hasBegunAnew: boolean
 }
 
-export const retryPauseMs = 100
 /** The partition does not know what this producer sent before. */
 const forgotten: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])
 /** Refusals that may end, and that come before anything is written. */
@@ -70,8 +69,7 @@ export async function settled (answered: Promise<BatchAnswer>): Promise<void> {
 
 /** Whether there is hope, and time, for another attempt. @param isNumbered  it may come twice */
 export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknown, isNumbered: boolean): boolean {
-  return failure instanceof RingMQError && failure.canRetry && (isNumbered || failure instanceof BrokerError) &&
-    systemClock.monotonicMs() + retryPauseMs < deadlineMs
+  return isRetriable(failure) && (isNumbered || failure instanceof BrokerError) && hasTimeToRetry(deadlineMs)
 }
 
 /** Whether an attempt that failed so may have stored the batch. */

@@ -1,7 +1,8 @@
 /** What the work of a transaction sends: in batches for each partition, in order, until the first failure. */
 import type { Admission } from './admission.ts'
 import { BatchBuilder, codecFor } from './batch-builder.ts'
-import { BrokerError, check } from './broker-error.ts'
+import { BrokerError, checkTopic } from './broker-error.ts'
+import { brokerTimeoutMs } from './deadlines.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { Lane, Lanes } from './lane.ts'
 import { type MessageToSend, messageToSendProblem, type SentMessage } from './message-to-send.ts'
@@ -14,8 +15,6 @@ import { traceCommit } from './tracing.ts'
 import { produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
 import { produceBatch } from './wire.ts'
 
-/** Of the wait for an answer: the broker says in time that it cannot do it. */
-const brokerShare = 0.8
 const allReplicas = -1
 
 interface JoiningPartition { readonly topic: string, readonly partition: number }
@@ -139,11 +138,11 @@ export class OpenTransaction implements Transaction {
     const sequence = sequences.get(name) ?? 0
     const records = batch.finish(codecFor(batch, this.#settings), this.#identity, sequence, true)
     const { answerMs } = this.#router.cluster
-    const options = { topic, partition, acks: allReplicas, timeoutMs: Math.ceil(answerMs * brokerShare), transactionalId: this.#session.transactionalId, version: produceVersion(this.#identity) }
+    const options = { topic, partition, acks: allReplicas, timeoutMs: brokerTimeoutMs(answerMs), transactionalId: this.#session.transactionalId, version: produceVersion(this.#identity) }
     try {
       const baseOffset = await this.#router.askLeader(topic, partition, true, async connection => {
         const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
-        check(errorCode, errorMessage)
+        checkTopic(topic, errorCode, errorMessage)
         return baseOffset
       })
       this.#stored ??= { topic, partition, offset: baseOffset }

@@ -36,7 +36,7 @@ export async function askOwn<A extends AnyApi> (connection: Connection, api: A, 
 
 /** Whether the broker there has the feature; true also for one that does not answer. */
 async function mayKnow (address: HostPort, { level }: OwnFeature): Promise<boolean> {
-  const connection = new Connection(address, versionsMsMax)
+  const connection = new Connection(address, { silenceMs: versionsMsMax })
   try {
     const { supportedFeatures } = await connection.ask(apiVersions, 3, { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' })
     return supportedFeatures.some(({ name, maxVersion }) => name === levelFeature && maxVersion >= level)

@@ -21,14 +21,17 @@
 import { systemClock } from '../base/clock.ts'
 import { ErrorCode } from '../base/error-code.ts'
 import { BatchBuilder, codecFor } from './batch-builder.ts'
-import { BrokerError, check } from './broker-error.ts'
+import { BrokerError, checkTopic } from './broker-error.ts'
 import type { ProducerIdentity } from './cluster.ts'
 import type { Connection } from './connection.ts'
+import { ConnectionError } from './connection-error.ts'
+import { beforeDeadline, brokerTimeoutMs, retryDelayMs } from './deadlines.ts'
 import { tellOfRetry } from './diagnostics.ts'
 import { RingMQError } from './error.ts'
 import type { BatchLane, Load } from './lane.ts'
-import { type BatchAnswer, canRepeat, isForgotten, mayBeStored, openBatch, type OpenBatch, retryPauseMs, settled } from './open-batch.ts'
+import { type BatchAnswer, canRepeat, isForgotten, mayBeStored, openBatch, type OpenBatch, settled } from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
+import { sleep } from './timers.ts'
 import type { TopicRouter } from './topic-router.ts'
 import { produceBatch, type ProduceResult } from './wire.ts'
 
@@ -43,6 +46,8 @@ export interface PartitionWriterOptions {
   readonly batchBytes: number
   /** How long a batch waits for more; Infinity: until it is full or pushed. */
   readonly lingerMs: number
+  /** Once it is aborted, batches do not linger. */
+  readonly closing?: AbortSignal
   /** What comes behind a batch that fails for good fails as well. */
   readonly stopsAtFailure?: boolean
 }
@@ -52,8 +57,8 @@ const underWayMax = 5
 /** Of the largest batch that a topic takes: compression can make one longer. */
 const usableShare = 0.95
 const epochMax = 32_767
-/** Of the wait for an answer: the broker says in time that it cannot do it. */
-const brokerShare = 0.8
+/** Messages share the deadline of their batch. In an outage each gets at least this share of the timeout. */
+const timeoutShareMin = 0.9
 /** With acks=0 there is no answer. Otherwise one without the partition says nothing about the batch. */
 const noAnswer = (acks: number): ProduceResult => ({ errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null, baseOffset: -1, recordErrors: [] })
 
@@ -66,6 +71,9 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   #underWay = 0
   #connection: Connection | undefined
   #hasFailed = false
+  /** Failed attempts since the last batch was stored, and the error of the last one. */
+  #failures = 0
+  #lastFailure: unknown
   #isRunning = false
   #whenStopped: () => void = () => {}
   /** Of the batch that fills. It must not keep a process alive that has nothing else to do. */
@@ -98,7 +106,14 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   }
 
   get filling (): Load<BatchBuilder, BatchAnswer> {
-    return this.open ?? this.next()
+    const last = this.#batches.at(-1)
+    return last === undefined || last.isFull || this.#isStale(last) ? this.next() : last
+  }
+
+  /** Whether the batch has waited so long for a leader that a new message would fail early in it. */
+  #isStale ({ deadlineMs }: OpenBatch): boolean {
+    if (deadlineMs === undefined || (this.#connection !== undefined && this.#failures === 0)) return false
+    return deadlineMs - systemClock.monotonicMs() < this.#router.cluster.timeoutMs * timeoutShareMin
   }
 
   next (): Load<BatchBuilder, BatchAnswer> {
@@ -108,8 +123,8 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     builder.reset()
     const batch = openBatch(builder)
     this.#batches.push(batch)
-    const { lingerMs } = this.#options
-    if (lingerMs === 0) setImmediate(() => this.#leave(batch))
+    const { lingerMs, closing } = this.#options
+    if (lingerMs === 0 || closing?.aborted === true) setImmediate(() => this.#leave(batch))
     else if (lingerMs < Infinity) this.#lingering = setTimeout(() => this.#leave(batch), lingerMs)
     return batch
   }
@@ -142,6 +157,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   #leave (batch: OpenBatch): void {
     clearTimeout(this.#lingering)
     batch.isDue = true
+    batch.deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     if (this.#isRunning) this.#send()
     else if (this.#batches.length > 0) this.#run()
   }
@@ -149,14 +165,16 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   async #run (): Promise<void> {
     this.#isRunning = true
     for (let isAgain = false; this.#batches.length > 0; isAgain = this.#hasFailed) {
-      if (isAgain) await new Promise(resolve => setTimeout(resolve, retryPauseMs))
-      const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
-      for (const batch of this.#batches) batch.deadlineMs ??= deadlineMs
+      const deadlineMs = this.#batches[0]!.deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
+      this.#failures = isAgain ? this.#failures + 1 : 0
+      if (isAgain) await sleep(retryDelayMs(this.#failures, deadlineMs))
       this.#hasFailed = false
       try {
-        this.#connection = await this.#connect(isAgain)
+        const connecting = this.#connect(isAgain)
+        this.#connection = await (isAgain ? beforeDeadline(connecting, deadlineMs, this.#lastFailure) : connecting)
       } catch (error) {
         this.#hasFailed = true
+        this.#lastFailure = error
         this.#giveUp(this.#batches.filter(batch => !canRepeat(batch, error, true)), error)
         if (this.#batches.length > 0) tellOfRetry(error)
         continue
@@ -175,7 +193,11 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
 
   async #connect (isAgain: boolean): Promise<Connection> {
     const { topic, partition, acks } = this.#options
-    if (acks === -1) this.#producer ??= await this.#router.cluster.producerIdentity()
+    if (acks === -1 && this.#producer === undefined) {
+      const producer = await this.#router.cluster.producerIdentity()
+      // An attempt that was abandoned at its deadline must not replace the identity that a later one uses.
+      this.#producer ??= producer
+    }
     return (await this.#router.leaderOf(topic, partition, isAgain)).connection
   }
 
@@ -189,7 +211,10 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
       const batch = this.#batches[this.#underWay]
       if (batch === undefined || !(batch.isFull || (batch.isDue && this.#underWay === 0))) break
       if (connection.isOpen) this.#store(batch, connection)
-      else this.#hasFailed = true
+      else {
+        this.#hasFailed = true
+        this.#lastFailure = new ConnectionError(connection.address, 'ENDED')
+      }
     }
     if (this.#underWay > 0 || (this.#batches.length > 0 && !this.#hasFailed)) return
     this.#connection = undefined
@@ -199,14 +224,21 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   #store (batch: OpenBatch, connection: Connection): void {
     this.#underWay++
     batch.isFull = true
-    this.#produce(batch, connection).then(baseOffset => {
+    let stored = this.#produce(batch, connection)
+    if (this.#failures > 0) {
+      // The batches in flight are judged together, so the deadline of the oldest one applies to all.
+      const { deadlineMs = Infinity } = this.#batches[0]!
+      stored = beforeDeadline(stored, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT'))
+    }
+    stored.then(baseOffset => {
+      this.#failures = 0
       this.#batches.splice(this.#batches.indexOf(batch), 1)
       batch.resolve(baseOffset)
       if (this.#spares!.length < underWayMax) this.#spares!.push(batch.batch)
       this.#answered()
     }, error => {
       this.#hasFailed = true
-      batch.failure = error
+      batch.failure = this.#lastFailure = error
       batch.isUnsure ||= mayBeStored(error)
       this.#answered()
     })
@@ -226,12 +258,12 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
       batch.records = builder.finish(codecFor(builder, this.#options), this.#producer, batch.sequence)
       this.#sequence = (batch.sequence + builder.count) % 2 ** 31
     }
-    const timeoutMs = Math.ceil(this.#router.cluster.answerMs * brokerShare)
+    const timeoutMs = brokerTimeoutMs(this.#router.cluster.answerMs)
     const { errorCode, errorMessage, baseOffset, recordErrors } = await produceBatch(connection, { topic, partition, acks, timeoutMs }, batch.records) ?? noAnswer(acks)
     // It came again, and so late that the partition does not know any more where it is.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = errorCode === ErrorCode.MESSAGE_TOO_LARGE ? builder.count >> 1 : recordErrors[0]?.batchIndex
-    check(errorCode, errorMessage)
+    checkTopic(topic, errorCode, errorMessage)
     return baseOffset
   }
 
@@ -255,6 +287,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   #split (batch: OpenBatch, count: number): void {
     const [first, second] = batch.batch.split(count).map(openBatch) as [OpenBatch, OpenBatch]
     first.isFull = second.isFull = true
+    first.deadlineMs = second.deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     this.#batches.splice(0, 1, first, second)
     this.#sequence = batch.sequence
     this.#renumber()

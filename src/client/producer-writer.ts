@@ -14,11 +14,13 @@ export class ProducerWriter {
   readonly messages: MessageWriter
   readonly #router: TopicRouter
   readonly #settings: ProducerSettings
+  readonly #closing: AbortSignal
   readonly #lanes = new Lanes<BatchBuilder, BatchAnswer, PartitionWriter>()
 
   constructor (router: TopicRouter, admission: Admission, settings: ProducerSettings, isPart: MessageWriterOptions['isPart'] = false) {
     this.#router = router
     this.#settings = settings
+    this.#closing = admission.closing
     const laneOf = (topic: KnownTopic, partition: number): PartitionWriter =>
       this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic, partition))
     this.messages = new MessageWriter(router, admission, { settings, laneOf, isPart })
@@ -32,6 +34,7 @@ export class ProducerWriter {
   }
 
   #open ({ name: topic }: KnownTopic, partition: number): PartitionWriter {
-    return new PartitionWriter(this.#router, { ...this.#settings, topic, partition, acks: acksNumbers[this.#settings.acks] })
+    const acks = acksNumbers[this.#settings.acks]
+    return new PartitionWriter(this.#router, { ...this.#settings, topic, partition, acks, closing: this.#closing })
   }
 }

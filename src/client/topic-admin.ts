@@ -1,14 +1,15 @@
 /** What operators change of a topic that is there: it gets more partitions, and loses its oldest messages. */
 import { createPartitions } from '../protocol/apis/create-partitions.ts'
 import { deleteRecords } from '../protocol/apis/delete-records.ts'
-import { BrokerError, check } from './broker-error.ts'
-import { type Cluster, retrying } from './cluster.ts'
+import { BrokerError, checkTopic } from './broker-error.ts'
+import type { Cluster } from './cluster.ts'
+import { retrying } from './deadlines.ts'
 
 /** @param total  of partitions, with those that are there */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
   await retrying(cluster.timeoutMs, async () => {
-    const { results } = await (await cluster.any()).ask(createPartitions, 3, { topics: [{ name: topic, count: total, assignments: null }], timeoutMs: cluster.timeoutMs, validateOnly: false })
-    for (const { errorCode, errorMessage } of results) check(errorCode, errorMessage)
+    const { results } = await cluster.askSlow(createPartitions, 3, { topics: [{ name: topic, count: total, assignments: null }], timeoutMs: cluster.timeoutMs, validateOnly: false })
+    for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage)
   }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
 }
 
@@ -19,14 +20,15 @@ export async function addPartitions (cluster: Cluster, topic: string, total: num
  */
 export async function deleteBelow (cluster: Cluster, topic: string, offsets: ReadonlyMap<number, number>): Promise<Map<number, number>> {
   const starts = new Map<number, number>()
-  await retrying(cluster.timeoutMs, async () => {
-    const { partitions } = await cluster.topic(topic)
+  await retrying(cluster.timeoutMs, async inTime => {
+    const { partitions } = await inTime(cluster.topic(topic))
     const left = [...offsets].filter(([partition]) => !starts.has(partition))
     for (const [leader, asked] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
       const wanted = asked.map(([index, offset]) => ({ index, offset }))
-      const answer = await (await cluster.to(leader)).ask(deleteRecords, 2, { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs })
+      const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
+      const answer = await inTime(cluster.askSlow(deleteRecords, 2, request, leader))
       for (const { index, errorCode, lowWatermark } of answer.topics.flatMap(({ partitions }) => partitions)) {
-        check(errorCode)
+        checkTopic(topic, errorCode)
         starts.set(index, lowWatermark)
       }
     }

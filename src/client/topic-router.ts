@@ -1,10 +1,10 @@
 /** Remembers what topics are like, and sends requests to whoever leads a partition. */
 import { systemClock } from '../base/clock.ts'
 import { ErrorCode } from '../base/error-code.ts'
-import { BrokerError } from './broker-error.ts'
-import { type Cluster, retrying, type TopicInfo } from './cluster.ts'
+import { BrokerError, topicError } from './broker-error.ts'
+import type { Cluster, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
-import { RingMQError } from './error.ts'
+import { isRetriable, retrying } from './deadlines.ts'
 
 export interface KnownTopic extends TopicInfo {
   /** Largest batch that it takes. */
@@ -54,11 +54,11 @@ export class TopicRouter {
 
   async #ask (name: string, create: boolean): Promise<KnownTopic> {
     const startedMs = systemClock.monotonicMs()
-    const topic = await retrying(this.cluster.timeoutMs, async () => {
-      const [info] = await this.cluster.topics([name], create)
+    const topic = await retrying(this.cluster.timeoutMs, async inTime => {
+      const [info] = await inTime(this.cluster.topics([name], create))
       if (info === undefined || info.partitions.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-      return { ...info, bytesMax: await this.cluster.messageBytesMax(name) }
-    }, error => canRetry(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax)).catch(error => {
+      return { ...info, bytesMax: await inTime(this.cluster.messageBytesMax(name)) }
+    }, error => isRetriable(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax)).catch(error => {
       throw isUnknown(error) ? new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${name}`, false) : error
     })
     this.learn(topic)
@@ -74,7 +74,7 @@ export class TopicRouter {
 
   /** Asks the cluster for the topic whose id begins so: it may be one that this client never used. Undefined: there is none. */
   async findByPrefix (prefix: string): Promise<KnownTopic | undefined> {
-    this.#list ??= retrying(this.cluster.timeoutMs, async () => await this.cluster.topics(null), canRetry).finally(() => { this.#list = undefined })
+    this.#list ??= retrying(this.cluster.timeoutMs, async inTime => await inTime(this.cluster.topics(null))).finally(() => { this.#list = undefined })
     const found = (await this.#list).find(({ id }) => id.startsWith(prefix))
     if (found === undefined) return undefined
     const topic = await this.find(found.name, false)
@@ -92,7 +92,9 @@ export class TopicRouter {
   /** The connection to a partition's leader, once. @param isAgain  what is remembered has proved wrong */
   async leaderOf (name: string, partition: number, isAgain: boolean): Promise<{ connection: Connection, topic: KnownTopic }> {
     const topic = (isAgain ? undefined : this.get(name)) ?? await this.find(name, false)
-    return { topic, connection: await this.cluster.to(topic.partitions[partition]?.leader ?? -1) }
+    const leader = topic.partitions[partition]?.leader ?? -1
+    if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
+    return { topic, connection: await this.cluster.to(leader) }
   }
 
   /**
@@ -103,12 +105,11 @@ export class TopicRouter {
    */
   async askLeader<T> (name: string, partition: number, canRepeat: boolean, ask: (connection: Connection, topic: KnownTopic) => Promise<T>): Promise<T> {
     let attempts = 0
-    return await retrying(this.cluster.timeoutMs, async () => {
-      const { connection, topic } = await this.leaderOf(name, partition, attempts++ > 0)
-      return await ask(connection, topic)
-    }, error => error instanceof BrokerError ? error.canRetry : canRepeat && canRetry(error))
+    return await retrying(this.cluster.timeoutMs, async inTime => {
+      const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0))
+      return await inTime(ask(connection, topic))
+    }, error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error))
   }
 }
 
-const canRetry = (error: unknown): boolean => error instanceof RingMQError && error.canRetry
 const isUnknown = (error: unknown): boolean => error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'

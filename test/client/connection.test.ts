@@ -27,7 +27,7 @@ t.test('answers find their requests however they are cut', async t => {
         send(0)
       })
     })
-    const connection = new Connection(address, 10_000)
+    const connection = new Connection(address, { silenceMs: 10_000 })
     const answers = await Promise.all([ask(connection), ask(connection), ask(connection)])
     t.same(answers.map(({ producerId }) => producerId), [11, 22, 33], `pieces of ${size} bytes`)
     connection.close()
@@ -43,7 +43,7 @@ t.test('whatever goes wrong rejects every request that waits, and says where', a
   ]
   for (const [code, handle] of cases) {
     const address = await serve(t, handle)
-    const connection = new Connection(address, 200, 5)
+    const connection = new Connection(address, { silenceMs: 200, node: 5 })
     const results = await Promise.allSettled([ask(connection), ask(connection)])
     for (const result of results) t.match(result, { status: 'rejected', reason: { name: 'ConnectionError', code, address: `127.0.0.1:${address.port}`, node: 5 } }, code)
     t.equal(connection.isOpen, false)
@@ -53,7 +53,7 @@ t.test('whatever goes wrong rejects every request that waits, and says where', a
 
 t.test('a request that the protocol has no room for is refused, and the next one is sent whole', async t => {
   const address = await serveApis(t, () => ({ producerId: 7 }))
-  const connection = new Connection(address, 10_000)
+  const connection = new Connection(address, { silenceMs: 10_000 })
   t.teardown(() => connection.close())
   const transactionalId = 'x'.repeat(33_000)
   await t.rejects(connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 1 }), { name: 'RangeError', message: /^"x+…" is too long: it has 33000 bytes/ })

@@ -1,0 +1,21 @@
+/** Keeps passwords out of error messages and logs. */
+
+/**
+ * The patterns do not parse a URL, because the text is often shown for the reason that it is not a valid one.
+ * A password may contain any character, also `@`, `/` and `#`, so it extends to the last `@`.
+ */
+const secrets: readonly RegExp[] = [
+  // scheme://user:password@host. What looks like a port ends at the next space, so that the rest of a sentence stays.
+  /(:\/\/[^\s:/]{0,256}:)(?:(?!\d+(?:[/\s]|$)).{0,1024}|\S{0,1024})(?=@)/g,
+  // scheme://token@host
+  /(:\/\/)[^\s:/@]{1,1024}(?=@)/g,
+  // user:password@host, as in the data source names of Go's drivers
+  /((?:^|[\s"'(,=])[\w.%+-]{0,256}:)(?!\/\/)\S{1,1024}(?=@)/g,
+  // ?password=… and Pwd=…;
+  /((?:pass(?:word|wd)?|pwd|secret|token|api_?key)=)[^\s&;"']+/gi
+]
+
+/** Returns the text with `***` in place of the passwords of all URLs and connection strings in it. */
+export function withoutSecrets (text: string): string {
+  return secrets.reduce((masked, secret) => masked.replace(secret, '$1***'), text)
+}

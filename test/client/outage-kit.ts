@@ -1,0 +1,94 @@
+/** Outages on real sockets: a TCP proxy in front of any server, a broker behind one, and a blocked event loop. */
+import { connect, type Socket } from 'node:net'
+import type { Test } from 'tap'
+import type { Broker, BrokerOptions } from '../../src/index.ts'
+import { openBroker } from '../broker/kit.ts'
+import { serve } from './kit.ts'
+
+type State = 'up' | 'away' | 'silent' | 'mute'
+
+/** Forwards connections to a port of 127.0.0.1 until the test ends. It keeps its own port through every outage. */
+export class OutageProxy {
+  port = 0
+  /** Where new connections go. */
+  targetPort: number
+  /** Connections that clients have made, also those that were reset at once. */
+  accepted = 0
+  /** Bytes of clients that have arrived, forwarded or not. */
+  requestBytes = 0
+  #state: State = 'up'
+  readonly #clients = new Set<Socket>()
+  /** Connections that have lost bytes. They stay silent for ever, as after a NAT has dropped them. */
+  readonly #lost = new Set<Socket>()
+
+  private constructor (targetPort: number) {
+    this.targetPort = targetPort
+  }
+
+  static async open (t: Test, targetPort = 0): Promise<OutageProxy> {
+    const proxy = new OutageProxy(targetPort)
+    proxy.port = (await serve(t, socket => proxy.#accept(socket))).port
+    return proxy
+  }
+
+  get address (): string {
+    return `127.0.0.1:${this.port}`
+  }
+
+  /** The server is gone: open connections and new ones are reset. */
+  goAway (): void {
+    this.#state = 'away'
+    for (const client of this.#clients) client.resetAndDestroy()
+  }
+
+  /** The server is frozen: connections are accepted, and all bytes are dropped in both directions. */
+  goSilent (): void {
+    this.#state = 'silent'
+  }
+
+  /** The server gets requests and works on them, but its responses are dropped. */
+  dropResponses (): void {
+    this.#state = 'mute'
+  }
+
+  /** Ends the outage. Connections that have lost bytes are reset, unless `keepLost` leaves them silent. */
+  recover ({ keepLost = false } = {}): void {
+    this.#state = 'up'
+    if (!keepLost) for (const client of this.#lost) client.resetAndDestroy()
+  }
+
+  #accept (client: Socket): void {
+    this.accepted++
+    if (this.#state === 'away') return void client.resetAndDestroy()
+    const server = connect({ host: '127.0.0.1', port: this.targetPort, noDelay: true }).on('error', () => {})
+    this.#clients.add(client.setNoDelay(true))
+    client.on('data', bytes => {
+      this.requestBytes += bytes.length
+      if (this.#state === 'silent') this.#lost.add(client)
+      if (this.#state === 'mute' || !this.#lost.has(client)) server.write(bytes)
+    })
+    server.on('data', bytes => {
+      if (this.#state !== 'up') this.#lost.add(client)
+      if (!this.#lost.has(client)) client.write(bytes)
+    })
+    server.on('close', () => { if (this.#state === 'up' && !this.#lost.has(client)) client.end() })
+    client.on('close', () => {
+      this.#clients.delete(client)
+      this.#lost.delete(client)
+      server.destroy()
+    })
+  }
+}
+
+/** A broker in this process that advertises the address of a proxy, so that all traffic of its clients passes there. */
+export async function openProxiedBroker (t: Test, options: BrokerOptions = {}): Promise<{ broker: Broker, proxy: OutageProxy }> {
+  const proxy = await OutageProxy.open(t)
+  const broker = await openBroker(t, { advertisedAddr: '127.0.0.1', advertisedPort: proxy.port, ...options })
+  proxy.targetPort = Number(broker.address.split(':').at(-1))
+  return { broker, proxy }
+}
+
+/** Blocks the event loop as synchronous work does, but without using the CPU. A broker on this thread stops as well. */
+export function blockEventLoop (ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+}
