@@ -54,6 +54,9 @@ export class FaultyDisk implements Disk {
   delayMs: (operation: DiskOperation, path: string) => number
   /** How often each operation was asked for. */
   readonly counts = new Map<DiskOperation, number>()
+  /** The descriptors of the process that uses this disk. */
+  readonly openFiles = new Set<{ readonly path: string, readonly bytes: number }>()
+  bytesRead = 0
   readonly #chance: Chance | undefined
   readonly #schedule: (delayMs: number, work: () => void) => void
   readonly #wallMs: () => number
@@ -84,6 +87,11 @@ export class FaultyDisk implements Disk {
 
   get canCrash (): boolean {
     return this.#chance !== undefined
+  }
+
+  /** The size of each file, by its path. */
+  get sizes (): Map<string, number> {
+    return new Map(this.#names.entries().map(([path, file]) => [path, file.current.size]))
   }
 
   get usedBytes (): number {
@@ -287,6 +295,11 @@ class OpenFaultyFile implements DiskFile {
     this.#disk = disk
     this.path = path
     this.#file = file
+    disk.openFiles.add(this)
+  }
+
+  get bytes (): number {
+    return this.#file.current.size
   }
 
   writeNow (parts: readonly Uint8Array[], position: number): void {
@@ -322,7 +335,7 @@ class OpenFaultyFile implements DiskFile {
 
   read (into: Uint8Array, position: number, done: DiskDone): void {
     this.#disk.later('read', this.path, error => {
-      done(error, error === undefined ? this.#file.current.read(into, position) : 0)
+      done(error, error === undefined ? this.#read(into, position) : 0)
     })
   }
 
@@ -330,7 +343,13 @@ class OpenFaultyFile implements DiskFile {
     this.#disk.count('read')
     const code = this.#disk.fault?.('read', this.path)
     if (code !== undefined) throw failure(code, this.path)
-    return this.#file.current.read(into, position)
+    return this.#read(into, position)
+  }
+
+  #read (into: Uint8Array, position: number): number {
+    const count = this.#file.current.read(into, position)
+    this.#disk.bytesRead += count
+    return count
   }
 
   sync (done: DiskDone): void {
@@ -359,6 +378,7 @@ class OpenFaultyFile implements DiskFile {
   async close (): Promise<void> {
     assert(!this.#closed, 'a file is closed once')
     this.#closed = true
+    this.#disk.openFiles.delete(this)
     await this.#turn('look')
   }
 
