@@ -24,6 +24,11 @@ export function orNull<T> (guard: Guard<T>): Guard<T | null> {
   return (value): value is T | null => value === null || guard(value)
 }
 
+/** For a field that earlier versions do not send. */
+export function optional<T> (guard: Guard<T>): Guard<T | undefined> {
+  return (value): value is T | undefined => value === undefined || guard(value)
+}
+
 /** An object with these fields. What else it has is not looked at: a later version may send more. */
 export function objectOf<T extends object> (guards: { readonly [Name in keyof T]-?: Guard<T[Name]> }): Guard<T> {
   const fields = Object.entries(guards) as ReadonlyArray<[string, Guard<unknown>]>

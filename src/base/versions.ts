@@ -14,10 +14,13 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The levels that this program can work with, both inclusive. */
-export const featureRange = { min: 1, max: 7 } as const
+export const featureRange = { min: 1, max: 8 } as const
 
 /** From which on topics can have `ringmq.dedup`: earlier versions cannot read what their replicas write. */
 export const dedupLevel = 7
+
+/** From this level on jobs can be postponed, and count their crashes: earlier versions cannot replay the count. */
+export const jobCrashesLevel = 8
 
 /** Of a cluster whose metadata log does not say otherwise. */
 export const firstFeatureLevel = 1
@@ -30,5 +33,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   4: 'jobs',
   5: 'transactions',
   6: 'ordered messages',
-  7: 'deduplication of messages'
+  7: 'deduplication of messages',
+  8: 'postponed jobs, and a count of the crashes of each job'
 }

@@ -1,5 +1,6 @@
 /** Makes the partitions of a reactor thread from their specs: opens the log, replays it, and joins both to what the thread has. */
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
+import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import { nothingPending } from '../actors/pending/pending.ts'
 import { readsOf } from '../actors/pending/reads.ts'
 import { TurnShare } from '../actors/pending/turn-share.ts'
@@ -29,6 +30,7 @@ import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
 import { RetentionReport, type RetentionReportOptions } from './log-lines/retention.ts'
 import type { Actor } from '../runtime/actor.ts'
+import { heapBytesMax } from '../runtime/heap-guard.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import type { Scans } from './scans.ts'
 
@@ -38,6 +40,7 @@ const pendingBytesMax = 64 * 1024 * 1024
 const joinBytesMax = 4 * 1024 * 1024
 /** A thread this busy gets no further partitions, however close their clients are. */
 const utilizationMax = 0.8
+const jobLimits = jobLimitsOf(heapBytesMax())
 
 export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly context: ThreadContext<ReactorInit>
@@ -50,6 +53,8 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly scans: Scans
   readonly topics: TopicMetrics
   readonly leaders: LostLeaders
+  /** The cluster's feature level; 0 until this thread knows it. */
+  readonly featureLevel: () => number
 }
 
 export class PartitionFactory {
@@ -205,6 +210,8 @@ export class PartitionFactory {
         pendingBytesMax,
         traffic: new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh }),
         holdsJobs: heldBy(spec) === jobsTopic.holds,
+        jobLimits,
+        featureLevel: this.#options.featureLevel,
         move: thread => this.#move(topicId, partition, thread),
         wheel: wheelId(context.threads, context.thread),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),

@@ -167,8 +167,9 @@ class Reactor {
     const throttled = config.replicationThrottleBytes === -1 ? undefined : config.replicationThrottleBytes / threads
     this.#throttle = throttled === undefined ? undefined : new ReadThrottle({ bytesPerSecond: throttled, clock, every: ports.every })
     this.#replicas = new ReplicaFactory({ init, thread, chance: ports.chance, reader: this.#reader, throttle: this.#throttle, metrics: this.#metrics, logger: this.#logger })
+    const featureLevel = (): number => this.#network?.metadata.cluster.featureLevel ?? 0
     this.#partitions = new PartitionFactory({
-      context, clock, chance: ports.chance, descriptors, logs: this.#logs, replicas: this.#replicas, reader: this.#reader, scans: this.#scans, metrics: this.#metrics, topics: this.#topicMetrics, leaders: this.#leaders, logger: this.#logger, every: ports.every
+      context, clock, chance: ports.chance, descriptors, logs: this.#logs, replicas: this.#replicas, reader: this.#reader, scans: this.#scans, metrics: this.#metrics, topics: this.#topicMetrics, leaders: this.#leaders, logger: this.#logger, every: ports.every, featureLevel
     })
   }
 

@@ -13,9 +13,11 @@
  *  carried  id i64, columns                   the row's body is here now
  *
  *  columns  due i64 | state u8 | priority u32 | attempts u16 | token i64 | own id: length u8, UTF-8 | body length u32
- *           of a job also: TTR in milliseconds i64 | tube: length u8, UTF-8
+ *           of a job also: crashes u8 | TTR in milliseconds u56 | tube: length u8, UTF-8
  *  body     see body.ts
  * ```
+ * Crashes are 0, and no `change` names them, below feature level 8: earlier versions read that byte as part of the TTR.
+ *
  * Bodies come first, because their number and length is known only when all are written: so each is copied once.
  */
 import { ControlType } from '../record/control-types.ts'
@@ -27,7 +29,7 @@ export const joinedFlag = 1
 export const transactionFlag = 2
 
 /** Columns of a `change`. */
-export const Changed = { due: 1, state: 2, priority: 4, attempts: 8, token: 16 } as const
+export const Changed = { due: 1, state: 2, priority: 4, attempts: 8, token: 16, crashes: 32 } as const
 
 export interface Columns {
   /** Milliseconds since 1970. */
@@ -44,7 +46,11 @@ export interface JobColumns extends Columns {
   /** How long a worker may have it without a sign of life. */
   readonly ttrMs: number
   readonly tube: string
+  /** Attempts that ended by the TTR or a lost worker; 0 by default, at most {@link crashesMax}. */
+  readonly crashes?: number
 }
+
+export const crashesMax = 0xff
 
 const messagesVersion = 1
 const jobsVersion = 2
@@ -117,7 +123,8 @@ export class EntryWriter {
   }
 
   /** @param which  bits of {@link Changed}: only these columns are written */
-  change (id: number, which: number, { due = 0, state = 0, priority = 0, attempts = 0, token = 0 }: Partial<Columns>): void {
+  change (id: number, which: number, columns: Partial<JobColumns>): void {
+    const { due = 0, state = 0, priority = 0, attempts = 0, token = 0, crashes = 0 } = columns
     this.#id(id, columnBytesMax)
     const view = this.#entriesView
     let at = this.#entriesEnd
@@ -133,6 +140,7 @@ export class EntryWriter {
       at += 2
     }
     if ((which & Changed.token) !== 0) at = setInt64(view, at, token)
+    if ((which & Changed.crashes) !== 0) view.setUint8(at++, crashes)
     this.#entriesEnd = at
   }
 
@@ -197,12 +205,13 @@ export class EntryWriter {
     if (this.#holdsJobs) this.#jobColumns(columns as JobColumns)
   }
 
-  #jobColumns ({ ttrMs, tube }: JobColumns): void {
+  #jobColumns ({ ttrMs, tube, crashes = 0 }: JobColumns): void {
     if (tube !== this.#tube) {
       this.#tube = tube
       this.#tubeBytes = utf8.encode(tube)
     }
     const at = setInt64(this.#entriesView, this.#entriesEnd, ttrMs)
+    this.#entriesView.setUint8(this.#entriesEnd, crashes)
     this.#entriesView.setUint8(at, this.#tubeBytes.length)
     this.#entries.set(this.#tubeBytes, at + 1)
     this.#entriesEnd = at + 1 + this.#tubeBytes.length
@@ -250,6 +259,7 @@ export class EntryCursor implements JobColumns {
   ownId = ''
   /** Of a job. */
   ttrMs = 0
+  crashes = 0
   tube = ''
   /** Where the row's body begins in the bytes that it was opened with. */
   bodyAt = 0
@@ -332,7 +342,8 @@ export class EntryCursor implements JobColumns {
     const view = this.#view
     const at = this.#at + 8
     const nameBytes = view.getUint8(at)
-    this.ttrMs = int64(view, this.#at)
+    this.crashes = view.getUint8(this.#at)
+    this.ttrMs = (view.getUint32(this.#at) & 0xff_ffff) * twoTo32 + view.getUint32(this.#at + 4)
     if (!this.#isTube(at + 1, nameBytes)) {
       this.#tubeBytes = new Uint8Array(view.buffer, view.byteOffset + at + 1, nameBytes).slice()
       this.tube = text.decode(this.#tubeBytes)
@@ -368,6 +379,7 @@ export class EntryCursor implements JobColumns {
       this.token = int64(view, at)
       at += 8
     }
+    if ((which & Changed.crashes) !== 0) this.crashes = view.getUint8(at++)
     this.#at = at
   }
 }

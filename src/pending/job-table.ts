@@ -1,8 +1,10 @@
 /**
- * What rows have besides when they are jobs. Every job has all of it, so it stands in columns: 26 bytes for each, and its tube's name once. Only
- * own ids, which few jobs have, stand apart.
+ * The additional columns of rows that are jobs: 31 bytes for each job, and the name of each tube once. The text of
+ * own ids is kept apart.
  */
+import { Numbered } from '../base/numbered.ts'
 import type { JobColumns } from './entries.ts'
+import { OwnIds } from './own-ids.ts'
 
 /** The columns themselves, in memory and in files; rows have the same numbers as in {@link Rows}. */
 export interface JobArrays {
@@ -17,94 +19,100 @@ export const jobArrayBytes = 26
 
 const attemptsMax = 0xffff
 
-/** Names a job by its own id, which is unique in its tube. */
-export const ownKey = (tube: string, ownId: string): string => `${tube.length} ${tube}${ownId}`
+interface TubeRows { readonly number: number, readonly name: string, count: number }
 
 export class JobTable {
   #arrays: JobArrays = arraysOf(0)
-  /** Names of tubes with rows, by their numbers; those of others are free. */
-  readonly #names: Array<string | undefined> = []
-  readonly #numbers = new Map<string, number>()
-  readonly #counts: number[] = []
-  readonly #ownIds = new Map<number, string>()
-  readonly #byOwnId = new Map<string, number>()
+  #crashes = new Uint8Array(0)
+  readonly #tubes = new Numbered<TubeRows>()
+  readonly #tubesByName = new Map<string, TubeRows>()
+  readonly #ownIds = new OwnIds()
 
-  /** Tubes with rows, by their numbers. */
-  get names (): ReadonlyArray<string | undefined> { return this.#names }
-  get arrays (): JobArrays { return this.#arrays }
+  /** Tubes with rows. */
+  get tubeCount (): number { return this.#tubesByName.size }
+  /** The length of all own ids together. */
+  get ownIdsBytes (): number { return this.#ownIds.bytes }
 
+  hasTube (name: string): boolean { return this.#tubesByName.has(name) }
   priority (row: number): number { return this.#arrays.priorities[row]! }
   token (row: number): number { return this.#arrays.tokens[row]! }
-  tube (row: number): string { return this.#names[this.#arrays.tubes[row]!]! }
+  tube (row: number): string { return this.#tubes.get(this.#arrays.tubes[row]!)!.name }
   ttrMs (row: number): number { return this.#arrays.ttrs[row]! }
   attempts (row: number): number { return this.#arrays.attempts[row]! }
+  crashes (row: number): number { return this.#crashes[row]! }
   /** '': it has none. */
-  ownId (row: number): string { return this.#ownIds.get(row) ?? '' }
-  /** -1: no job of the tube has this id. */
-  findOwn (tube: string, ownId: string): number { return this.#byOwnId.get(ownKey(tube, ownId)) ?? -1 }
+  ownId (row: number): string { return this.#ownIds.of(row) }
 
-  get (row: number): Omit<JobColumns, 'due' | 'state'> {
-    return { ownId: this.ownId(row), priority: this.priority(row), attempts: this.attempts(row), token: this.token(row), ttrMs: this.ttrMs(row), tube: this.tube(row) }
+  /** -1: no job of the tube has this id. */
+  findOwn (tube: string, ownId: string): number {
+    const number = this.#tubesByName.get(tube)?.number
+    return number === undefined ? -1 : this.#ownIds.find(number, ownId)
+  }
+
+  get (row: number): Required<Omit<JobColumns, 'due' | 'state'>> {
+    return {
+      ownId: this.ownId(row),
+      priority: this.priority(row),
+      attempts: this.attempts(row),
+      crashes: this.crashes(row),
+      token: this.token(row),
+      ttrMs: this.ttrMs(row),
+      tube: this.tube(row)
+    }
   }
 
   add (row: number, columns: JobColumns): void {
+    const tube = this.#tubesByName.get(columns.tube) ?? this.#addTube(columns.tube)
+    tube.count++
+    this.#arrays.tubes[row] = tube.number
     this.#arrays.ttrs[row] = columns.ttrMs
-    this.#enter(row, columns.tube)
     this.change(row, columns)
   }
 
-  change (row: number, { priority, attempts, token, ownId = '' }: Partial<JobColumns>): void {
+  change (row: number, { priority, attempts, crashes, token, ownId = '' }: Partial<JobColumns>): void {
     if (priority !== undefined) this.#arrays.priorities[row] = priority
     if (attempts !== undefined) this.#arrays.attempts[row] = Math.min(attempts, attemptsMax)
+    if (crashes !== undefined) this.#crashes[row] = crashes
     if (token !== undefined) this.#arrays.tokens[row] = token
     if (ownId === '') return
-    this.#ownIds.set(row, ownId)
-    this.#byOwnId.set(ownKey(this.tube(row), ownId), row)
+    this.#ownIds.remove(row)
+    this.#ownIds.add(row, this.#arrays.tubes[row]!, ownId)
   }
 
   remove (row: number): void {
-    const ownId = this.ownId(row)
-    if (ownId !== '') {
-      this.#ownIds.delete(row)
-      this.#byOwnId.delete(ownKey(this.tube(row), ownId))
-    }
-    const number = this.#arrays.tubes[row]!
-    if (--this.#counts[number]! > 0) return
-    this.#numbers.delete(this.#names[number]!)
-    this.#names[number] = undefined
+    this.#ownIds.remove(row)
+    this.#crashes[row] = 0
+    const tube = this.#tubes.get(this.#arrays.tubes[row]!)!
+    if (--tube.count > 0) return
+    this.#tubes.delete(tube.number)
+    this.#tubesByName.delete(tube.name)
   }
 
+  /** The table must be new, so that each tube gets its index as its number. */
   beginLoad (names: readonly string[]): void {
-    for (const [number, name] of names.entries()) {
-      this.#names.push(name)
-      this.#counts.push(0)
-      this.#numbers.set(name, number)
-    }
+    for (const name of names) this.#addTube(name)
   }
 
   /** Takes in the rows `start` to `end` of a file, which stand at the same places here. */
   load (from: JobArrays, start: number, end: number): void {
     copyArrays(from, this.#arrays, start, end)
-    for (let row = start; row < end; row++) this.#counts[from.tubes[row]!]!++
+    for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++
   }
 
+  /** Sets the capacity in rows. It may shrink, if no row at or above `size` exists. */
   resize (size: number): void {
-    const larger = arraysOf(size)
-    copyArrays(this.#arrays, larger, 0, this.#arrays.tubes.length)
-    this.#arrays = larger
+    const [arrays, crashes] = [arraysOf(size), new Uint8Array(size)]
+    copyArrays(this.#arrays, arrays, 0, size)
+    crashes.set(this.#crashes.subarray(0, size))
+    this.#arrays = arrays
+    this.#crashes = crashes
+    this.#ownIds.resize(size)
   }
 
-  #enter (row: number, name: string): void {
-    let number = this.#numbers.get(name)
-    if (number === undefined) {
-      number = this.#names.indexOf(undefined)
-      if (number === -1) number = this.#names.length
-      this.#names[number] = name
-      this.#counts[number] = 0
-      this.#numbers.set(name, number)
-    }
-    this.#counts[number]!++
-    this.#arrays.tubes[row] = number
+  #addTube (name: string): TubeRows {
+    const tube = this.#tubes.add(number => ({ number, name, count: 0 }))
+    this.#tubesByName.set(name, tube)
+    return tube
   }
 }
 

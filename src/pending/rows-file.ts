@@ -7,7 +7,7 @@
  *  capacity × (id f64) | × (due f64) | × (file u32) | × (position u32) | × (size u32) | × (state u8), filled up to 8 bytes
  *             of jobs: × (token f64) | × (TTR f64) | × (priority u32) | × (tube u32) | × (attempts u16), filled up to 8 bytes
  *  outcomes × (id f64) | × (offset f64) | × (outcome u8), filled up to 8 bytes | MessagePack [[segment, …], [piece, …], [tube, …]]
- *  piece: MessagePack [index behind its last row, [[index, own id, priority, attempts, token], …]]
+ *  piece: MessagePack [index behind its last row, [[index, own id, priority, attempts, token, crashes?], …]]
  * ```
  * Numbers are little-endian, as processors have them. Both ways go in pieces: a million rows at once would stop all else on the thread for a second.
  */
@@ -26,7 +26,7 @@ const outcomeBytes = 17
 /** Of one row in the columns. */
 const rowBytes = 8 + 8 + 4 + 4 + 4 + 1
 
-type Rare = readonly [index: number, ownId: string, priority: number, attempts: number, token: number]
+type Rare = readonly [index: number, ownId: string, priority: number, attempts: number, token: number, crashes?: number]
 type Piece = readonly [end: number, rare: readonly Rare[]]
 /** Files of messages may have no tubes at all. */
 type Rest = readonly [segments: readonly number[], pieces: readonly Uint8Array[], tubes?: readonly string[]]
@@ -141,12 +141,14 @@ export class RowsWriter {
     columns.positions[index] = position
     columns.sizes[index] = bytes
     columns.states[index] = rows.state(row)
+    const crashes = rows.jobs?.crashes(row) ?? 0
     if (rows.jobs !== undefined) {
       this.#addJob(rows.jobs, row, columns.jobs!, index)
-      if (rows.jobs.ownId(row) === '') return
+      if (crashes === 0 && rows.jobs.ownId(row) === '') return
     }
     const { ownId, priority, attempts, token } = rows.rare(row)
-    if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) this.#rare.push([index, ownId, priority, attempts, token])
+    if (crashes > 0) this.#rare.push([index, ownId, priority, attempts, token, crashes])
+    else if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) this.#rare.push([index, ownId, priority, attempts, token])
   }
 
   #addJob (jobs: JobTable, row: number, { tokens, priorities, ttrs, tubes, attempts }: JobArrays, index: number): void {
@@ -198,7 +200,10 @@ export class RowsReader {
   #addRows ([end, rare]: Piece): void {
     const { rows } = this.store
     rows.load(this.#columns, end)
-    for (const [row, ownId, priority, attempts, token] of rare) rows.setRare(row, { ownId, priority, attempts, token })
+    for (const [row, ownId, priority, attempts, token, crashes = 0] of rare) {
+      rows.setRare(row, { ownId, priority, attempts, token })
+      rows.jobs?.change(row, { crashes })
+    }
   }
 
   #addOutcomes (): void {

@@ -142,13 +142,14 @@ export class PendingStore {
     }
   }
 
-  #change (row: number, { which, due, state, priority, attempts, token }: EntryCursor): void {
+  #change (row: number, { which, due, state, priority, attempts, token, crashes }: EntryCursor): void {
     const { rows } = this
     if ((which & Changed.due) !== 0) rows.setDue(row, due)
     if ((which & Changed.state) !== 0) rows.setState(row, state)
     if ((which & Changed.priority) !== 0) rows.setRare(row, { priority })
     if ((which & Changed.attempts) !== 0) rows.setRare(row, { attempts })
     if ((which & Changed.token) !== 0) rows.setRare(row, { token })
+    if ((which & Changed.crashes) !== 0) rows.jobs?.change(row, { crashes })
     this.watcher?.set(row)
   }
 

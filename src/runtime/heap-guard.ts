@@ -9,6 +9,9 @@ const everyMs = 20
 /** V8 collects before a heap has grown halfway from what is live to the limit, so more than this much is live for the most part. */
 const shareMax = 0.8
 
+/** The size to which the heap of this thread may grow. */
+export const heapBytesMax = (): number => getHeapStatistics().heap_size_limit
+
 export class HeapFull extends Error {
   override name = 'HeapFull'
   readonly code = 'RINGMQ_HEAP_FULL'

@@ -1,16 +1,17 @@
 /** Rows that are jobs: what only they have is there again after a start from the file of rows. */
 import t from 'tap'
+import { ttrMsMax } from '../../src/actors/jobs/messages.ts'
 import { PendingStatus } from '../../src/base/pending-status.ts'
-import { EntryWriter, type JobColumns } from '../../src/pending/entries.ts'
+import { Changed, crashesMax, EntryWriter, type JobColumns } from '../../src/pending/entries.ts'
 import { RowState } from '../../src/pending/rows.ts'
 import { RowsReader, RowsWriter } from '../../src/pending/rows-file.ts'
 import { PendingStore } from '../../src/pending/store.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 
-const job: JobColumns = { due: 0, state: RowState.job, priority: 5, attempts: 0, token: 0, ownId: '', ttrMs: 1000, tube: 'a' }
+const job: JobColumns = { due: 0, state: RowState.job, priority: 5, attempts: 0, crashes: 0, token: 0, ownId: '', ttrMs: 1000, tube: 'a' }
 
-t.test('own ids are unique in their tube, and end with their job', t => {
+t.test('own ids are unique in their tube and end with their job; crashes are kept', t => {
   const store = new PendingStore(0, true)
   const entries = new EntryWriter(true)
   const fold = (type: number): void => {
@@ -20,11 +21,13 @@ t.test('own ids are unique in their tube, and end with their job', t => {
   }
   for (const [id, columns] of [[1, { ownId: 'x' }], [2, { ownId: 'x', tube: 'b' }], [3, { ownId: 'bx', tube: '' }], [4, {}]] as const) entries.putJob(id, { ...job, ...columns }, 0)
   fold(ControlType.put)
+  entries.change(4, Changed.crashes | Changed.token, { crashes: 2, token: 7 })
   entries.change(1, 0, {})
   fold(ControlType.change)
   entries.finish(2, PendingStatus.ended, 0)
   fold(ControlType.end)
-  entries.carried(1, { ...job, ownId: 'x', priority: 6 }, 0)
+  const carried = { ...job, ownId: 'x', priority: 6, crashes: crashesMax, ttrMs: ttrMsMax }
+  entries.carried(1, carried, 0)
   fold(ControlType.carried)
 
   const writer = new RowsWriter(store)
@@ -36,7 +39,8 @@ t.test('own ids are unique in their tube, and end with their job', t => {
     t.equal(jobs!.findOwn('a', 'x'), rows.find(1))
     t.equal(jobs!.findOwn('', 'bx'), rows.find(3))
     t.equal(jobs!.findOwn('b', 'x'), -1)
-    t.same([1, 4].map(id => rows.rare(rows.find(id))), [{ ...job, ownId: 'x', priority: 6 }, job].map(({ due, state, ...rare }) => rare))
+    const expected = [carried, { ...job, crashes: 2, token: 7 }].map(({ due, state, ...rare }) => rare)
+    t.same([1, 4].map(id => rows.rare(rows.find(id))), expected)
   }
   t.end()
 })

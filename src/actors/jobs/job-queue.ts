@@ -25,6 +25,7 @@ import { Claims, type Claim, type ClaimOver, type JobAgain } from './claims.ts'
 import { Confirmed } from './confirmed.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobEntries } from './job-entries.ts'
+import type { JobLimits } from './job-limits.ts'
 import { type JobHistory, JobViews } from './job-views.ts'
 import {
   isRepeatable, refuse, type AbandonJobs, type ClaimJob, type ExtendJob, type FinishJob, type JobDone, type JobMessage, type JobRequest, type JobsKicked, type JobsPut, type KickJobs, type PauseTube
@@ -56,7 +57,13 @@ export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAga
 const events: ReadonlySet<string> = new Set<JobEvent['kind']>(['jobs-time', 'jobs-begin', 'job-bodies-read', 'claim-over', 'job-again'])
 export const isJobEvent = (message: Message): message is JobEvent => events.has(message.kind)
 
-export interface JobQueueOptions {
+export interface JobSettings {
+  /** The cluster's feature level, as far as this broker knows it; the highest by default. */
+  readonly featureLevel?: () => number
+  readonly jobLimits?: JobLimits
+}
+
+export interface JobQueueOptions extends JobSettings {
   readonly replica: PendingReplica
   readonly reads: PendingReads
   /** Knows on every replica the highest number that a job was ever given. */
@@ -113,11 +120,15 @@ export class JobQueue {
   /** Nobody waits for an answer that does not wait for a job. */
   get isIdle (): boolean { return this.#open.size === 0 }
 
-  // ---- as soon as it leads for certain, and its store has taken in what stood in the log before
-
-  begin (store: PendingStore, out: Outbox, now: number, dateMs: number): void {
+  /** Call it before the store applies entries, too: a TTR starts when its reservation is committed. */
+  setTime (now: number, dateMs: number): void {
     this.#now = now
     this.#dateMs = dateMs
+  }
+
+  // ---- as soon as it leads for certain, and its store has taken in what stood in the log before
+
+  begin (store: PendingStore, out: Outbox): void {
     this.#store = store
     this.#tubes = new Tubes(store.rows)
     this.#begun = 0
@@ -161,8 +172,7 @@ export class JobQueue {
    * @param dateMs   milliseconds since 1970
    */
   ask (message: JobMessage, hasRoom: boolean, out: Outbox, now: number, dateMs: number): void {
-    this.#now = now
-    this.#dateMs = dateMs
+    this.setTime(now, dateMs)
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
       if (message.kind === 'end-claim') this.#claims.end(message.token, out)
@@ -404,9 +414,7 @@ export class JobQueue {
   // ---- turns and time
 
   /** The store or the others have gone on: some can be answered. */
-  advance (out: Outbox, now: number, dateMs: number): void {
-    this.#now = now
-    this.#dateMs = dateMs
+  advance (out: Outbox): void {
     if (!this.#isReady) return
     const { end } = this.#store
     this.#newJobs.advance(end, out)
@@ -416,8 +424,7 @@ export class JobQueue {
 
   /** All requests of the turn are here: what they come to leaves as one batch of each kind. */
   endTurn (out: Outbox, now: number, dateMs: number): void {
-    this.#now = now
-    this.#dateMs = dateMs
+    this.setTime(now, dateMs)
     if (!this.#isReady) return
     // The log may have failed since the requests came, or the lead be handed over: what they come to is written in a moment, or never.
     if (this.#replica.canAppend) {
@@ -428,9 +435,7 @@ export class JobQueue {
     this.#confirmed.advance(this.#store.end)
   }
 
-  received (message: JobEvent, out: Outbox, now: number, dateMs: number): void {
-    this.#now = now
-    this.#dateMs = dateMs
+  received (message: JobEvent, out: Outbox): void {
     switch (message.kind) {
       case 'jobs-begin': if (!this.#isReady && this.#begun > 0) this.#goOnBeginning(out); break
       case 'job-bodies-read': this.#bodies.received(message); break

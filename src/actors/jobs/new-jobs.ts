@@ -6,7 +6,6 @@
  */
 import { ErrorCode } from '../../base/error-code.ts'
 import type { Offset } from '../../base/ids.ts'
-import { ownKey } from '../../pending/job-table.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -21,6 +20,9 @@ import type { NewJob, PauseTube, PutJobs } from './messages.ts'
 export const atOnce = 0
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
+
+/** Names a job by its own id, which is unique in its tube. */
+const ownKey = (tube: string, ownId: string): string => `${tube.length} ${tube}${ownId}`
 
 /** What was put. */
 export interface Put {

@@ -21,7 +21,7 @@ import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
 import { refusal, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../partition/messages.ts'
 import type { WheelDue } from '../timing-wheel/messages.ts'
 import type { JobCounts } from '../jobs/tubes.ts'
-import { isJobEvent, type JobEvent, JobQueue } from '../jobs/job-queue.ts'
+import { isJobEvent, type JobEvent, JobQueue, type JobSettings } from '../jobs/job-queue.ts'
 import { refuse, type JobMessage } from '../jobs/messages.ts'
 import { Alarms } from './alarms.ts'
 import { BusyRows } from './busy-rows.ts'
@@ -59,7 +59,7 @@ export interface PendingMetrics {
   undelivered (count: number): void
 }
 
-export interface PendingOptions extends DeliveriesOptions {
+export interface PendingOptions extends DeliveriesOptions, JobSettings {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
   /** Knows on every replica where the first pending message was put into the log. */
@@ -226,9 +226,10 @@ export class Pending implements RowsWatcher {
 
   received (message: PendingEvent, out: Outbox, now: number): void {
     this.#out = out
+    this.#jobs?.setTime(now, this.#dateMs(now))
     const { store } = this
     if (isJobEvent(message)) {
-      if (this.#runsJobs) this.#jobs!.received(message, out, now, this.#dateMs(now))
+      if (this.#runsJobs) this.#jobs!.received(message, out)
       return
     }
     switch (message.kind) {
@@ -329,14 +330,15 @@ export class Pending implements RowsWatcher {
   }
 
   #goOn (out: Outbox, now: number): void {
+    this.#jobs?.setTime(now, this.#dateMs(now))
     this.#fold?.advance(out)
     if (!this.#isReady && this.#term !== 0 && this.#replica.established && this.store !== undefined && this.store.end >= this.#ledFrom) {
       this.#isReady = true
       if (this.#jobs === undefined) this.#alarms.begin(out)
-      else this.#jobs.begin(this.store, out, now, this.#dateMs(now))
+      else this.#jobs.begin(this.store, out)
     }
     if (this.#jobs !== undefined) {
-      if (this.#runsJobs) this.#jobs.advance(out, now, this.#dateMs(now))
+      if (this.#runsJobs) this.#jobs.advance(out)
       return
     }
     this.#deliver(out)

@@ -1,0 +1,160 @@
+/**
+ * The own ids of jobs, and an index from id to row. Both are outside the JavaScript heap, which ten million strings
+ * would exhaust.
+ *
+ * ```
+ *  record   row u32 | next row of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 16 bytes
+ *  slab     the records of one size, without gaps: the last record takes the place of a removed one
+ *  index    256 tables of chains, so that resizing one of them does not stall the thread
+ * ```
+ * An id may be present twice for a moment, while the log is replayed over a file of rows.
+ */
+const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
+const unitBytes = 16
+/** A place is `record * sizesMax + units`; 0 means that the row has no own id. */
+const sizesMax = 32
+const recordsMin = 16
+const tableBits = 8
+const chainsMin = 4
+
+interface Slab { memory: Buffer, count: number }
+/** Each chain is its first row + 1, or 0. */
+interface Table { chains: Uint32Array, count: number }
+
+export class OwnIds {
+  #places = new Uint32Array(0)
+  /** Indexed by the size of their records in units. */
+  readonly #slabs: Slab[] = []
+  readonly #tables: Table[] = []
+  #bytes = 0
+
+  /** The length of all ids together, in UTF-8. */
+  get bytes (): number { return this.#bytes }
+
+  /** Returns '' for a row without an own id. */
+  of (row: number): string {
+    if (this.#places[row] === 0) return ''
+    const { memory } = this.#slabOf(row)
+    const start = this.#startOf(row)
+    return memory.toString('utf8', start + textAt, start + textAt + memory[start + lengthAt]!)
+  }
+
+  /** Returns the row with this id in the tube of this number, or -1. */
+  find (tube: number, id: string): number {
+    const hash = hashOf(tube, id)
+    const { chains } = this.#tableOf(hash)
+    for (let row = chains[hash & chains.length - 1]! - 1; row !== -1; row = this.#read(row, nextAt) - 1) {
+      if (this.#read(row, hashAt) === hash && this.of(row) === id) return row
+    }
+    return -1
+  }
+
+  /** The row must have no own id. @param id  1 to 255 bytes */
+  add (row: number, tube: number, id: string): void {
+    const length = Buffer.byteLength(id)
+    const units = Math.ceil((textAt + length) / unitBytes)
+    const slab = this.#slabs[units] ??= { memory: Buffer.alloc(recordsMin * units * unitBytes), count: 0 }
+    const start = slab.count * units * unitBytes
+    if (start === slab.memory.length) resizeSlab(slab, 2 * start)
+    this.#places[row] = slab.count++ * sizesMax + units
+    const hash = hashOf(tube, id)
+    this.#write(row, rowAt, row)
+    this.#write(row, hashAt, hash)
+    slab.memory[start + lengthAt] = length
+    slab.memory.write(id, start + textAt)
+    this.#bytes += length
+    const table = this.#tableOf(hash)
+    this.#link(table, row)
+    if (++table.count > table.chains.length) this.#rehash(table, 2 * table.chains.length)
+  }
+
+  remove (row: number): void {
+    const place = this.#places[row]!
+    if (place === 0) return
+    this.#unlink(row)
+    const slab = this.#slabOf(row)
+    const { memory } = slab
+    const recordBytes = place % sizesMax * unitBytes
+    const start = this.#startOf(row)
+    const last = --slab.count * recordBytes
+    this.#bytes -= memory[start + lengthAt]!
+    memory.copyWithin(start, last, last + recordBytes)
+    this.#places[memory.readUInt32LE(start + rowAt)] = place
+    this.#places[row] = 0
+    if (slab.count >= recordsMin / 2 && last <= memory.length / 4) resizeSlab(slab, memory.length / 2)
+  }
+
+  /** Sets the capacity in rows. No row at or above it may have an own id. */
+  resize (size: number): void {
+    const places = new Uint32Array(size)
+    if (this.#bytes > 0) places.set(this.#places.subarray(0, size))
+    this.#places = places
+  }
+
+  #link ({ chains }: Table, row: number): void {
+    const chain = this.#read(row, hashAt) & chains.length - 1
+    this.#write(row, nextAt, chains[chain]!)
+    chains[chain] = row + 1
+  }
+
+  #unlink (row: number): void {
+    const hash = this.#read(row, hashAt)
+    const table = this.#tableOf(hash)
+    const { chains } = table
+    const chain = hash & chains.length - 1
+    let before = -1
+    for (let at = chains[chain]! - 1; at !== row; at = this.#read(at, nextAt) - 1) before = at
+    if (before === -1) chains[chain] = this.#read(row, nextAt)
+    else this.#write(before, nextAt, this.#read(row, nextAt))
+    if (--table.count < chains.length / 4 && chains.length > chainsMin) this.#rehash(table, chains.length / 2)
+  }
+
+  #rehash (table: Table, size: number): void {
+    const { chains } = table
+    table.chains = new Uint32Array(size)
+    for (const first of chains) {
+      for (let next = first; next !== 0;) {
+        const row = next - 1
+        next = this.#read(row, nextAt)
+        this.#link(table, row)
+      }
+    }
+  }
+
+  #tableOf (hash: number): Table {
+    return (this.#tables[hash >>> 32 - tableBits] ??= { chains: new Uint32Array(chainsMin), count: 0 })
+  }
+
+  #slabOf (row: number): Slab { return this.#slabs[this.#places[row]! % sizesMax]! }
+
+  #startOf (row: number): number {
+    const place = this.#places[row]!
+    return Math.floor(place / sizesMax) * (place % sizesMax) * unitBytes
+  }
+
+  #read (row: number, field: number): number {
+    return this.#slabOf(row).memory.readUInt32LE(this.#startOf(row) + field)
+  }
+
+  #write (row: number, field: number, value: number): void {
+    this.#slabOf(row).memory.writeUInt32LE(value, this.#startOf(row) + field)
+  }
+}
+
+function resizeSlab (slab: Slab, bytes: number): void {
+  const memory = Buffer.alloc(bytes)
+  slab.memory.copy(memory)
+  slab.memory = memory
+}
+
+/**
+ * FNV-1a from the tube's number, with MurmurHash3's final mix. Every step can be reversed, so one id has another hash
+ * in each tube: a record need not name its tube.
+ */
+function hashOf (tube: number, id: string): number {
+  let hash = Math.imul(tube + 1, 0x9e3779b1)
+  for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)
+  hash = Math.imul(hash ^ hash >>> 16, 0x85ebca6b)
+  hash = Math.imul(hash ^ hash >>> 13, 0xc2b2ae35)
+  return (hash ^ hash >>> 16) >>> 0
+}
