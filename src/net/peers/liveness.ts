@@ -1,6 +1,6 @@
 /**
  * Who of the peers is there, judged by their answers to beats. One per broker, on thread 0, which sends a beat to each peer every
- * {@link beatMs} over a connection of its own; whichever thread of the peer has accepted it sends it back at once. So a peer that is up
+ * `beatMs` over a connection of its own; whichever thread of the peer has accepted it sends it back at once. So a peer that is up
  * can be reached and can reach us, and no thread must tell another what it heard.
  *
  * ```
@@ -14,7 +14,8 @@
  */
 import type { MemberId } from '../../base/ids.ts'
 
-export const beatMs = 100
+/** Simulations vary it. */
+export const livenessPace = { beatMs: 100 }
 export const silentMsMax = 500
 /** A tick that comes so much too late says that this thread stood still: the peers' answers may not have been read yet. */
 const lateMsMax = 300
@@ -74,9 +75,9 @@ export class Liveness {
     if (peer !== undefined && peer.up !== false) this.#set(member, peer, false)
   }
 
-  /** Every {@link beatMs}, as far as the thread can. */
+  /** Every `beatMs`, as far as the thread can. */
   tick (now: number): void {
-    const stoodStill = now - this.#tickedAt > beatMs + lateMsMax
+    const stoodStill = now - this.#tickedAt > livenessPace.beatMs + lateMsMax
     this.#tickedAt = now
     for (const [member, peer] of this.#peers) {
       if (peer.heard || stoodStill) peer.heardAt = now

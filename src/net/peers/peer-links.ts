@@ -27,7 +27,7 @@ import { Complaints } from '../complaints.ts'
 import { ForeignQuestions } from './foreign-questions.ts'
 import { FrameKey, lengthBytes, prefixBytes, Refusal, refusalNames, writePrefix } from './frames.ts'
 import { RaftGroups } from './raft-groups.ts'
-import { beatMs } from './liveness.ts'
+import { livenessPace } from './liveness.ts'
 import { OpenJoins } from './open-joins.ts'
 import { OpenQuestions } from './open-questions.ts'
 import type { Outgoing } from './outgoing.ts'
@@ -102,7 +102,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#peers.start(out)
     out.timer(sweepMs, sweep)
     this.#subscribe(out)
-    if (this.#peers.judges) out.tick(beatMs, beatDue)
+    if (this.#peers.judges) out.tick(livenessPace.beatMs, beatDue)
   }
 
   receive (message: PeersMessage | Message, out: Outbox, now: number): void {
@@ -117,7 +117,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       case 'peers-changed': this.#changePeers(message as PeersChanged, out); break
       case 'peer-status': this.#peers.renew(message as PeerStatus, now); break
       case 'beat-due':
-        out.tick(beatMs, beatDue)
+        out.tick(livenessPace.beatMs, beatDue)
         this.#peers.beat(now)
         break
       case 'sweep': this.#sweep(out, now); break

@@ -1,6 +1,8 @@
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { beatMs, Liveness } from '../../../src/net/peers/liveness.ts'
+import { Liveness, livenessPace } from '../../../src/net/peers/liveness.ts'
+
+const { beatMs } = livenessPace
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
