@@ -47,6 +47,8 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   /** Those before it were applied. */
   #head = 0
   #appliedEnd = 0 as Offset
+  /** The size of the snapshot that was restored last. */
+  restoredBytes = 0
 
   constructor (machine: Machine) {
     this.machine = machine
@@ -135,6 +137,7 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     if (offset < this.#appliedEnd) return
     this.machine.restore(state, form)
     this.#appliedEnd = offset
+    this.restoredBytes = bytes.length
   }
 
   #read (bytes: Uint8Array): Snapshot {

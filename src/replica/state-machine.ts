@@ -16,12 +16,15 @@ import type { Offset, Term } from '../base/ids.ts'
 import { encodeInPlace } from '../base/msgpack.ts'
 import type { LogEvent } from '../log/log.ts'
 import { isOnlyVoter } from '../raft/configuration.ts'
+import { logStartBatch } from '../record/control-record.ts'
 import { ValueBatch } from '../record/value-batch.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Decided, LogEntries, StateMachine } from './log-entries.ts'
+import { LogTrimming, type TrimmingOptions } from './log-trimming.ts'
 import type { Replica, ReplicaMessage, ReplicaOwner } from './replica.ts'
 
 export type { Decided, StateMachine } from './log-entries.ts'
+export type { CompactionLimits } from './log-trimming.ts'
 
 /** What whoever decides sees of the host. */
 export interface Decisions<Entry> {
@@ -31,21 +34,8 @@ export interface Decisions<Entry> {
   read (current: Decided, out: Outbox): void
 }
 
-/** For a log that is kept short by the number of its entries. */
-export interface CompactionLimits {
-  /** Entries from one snapshot to the next. */
-  readonly changesMax: number
-  /** Entries that stay in the log below the older snapshot: they spare those who lag a little the whole of it. */
-  readonly overhead: number
-}
-
-export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> {
-  readonly replica: Replica
+export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> extends TrimmingOptions {
   readonly entries: LogEntries<Entry, Machine>
-  /** The log grows by so much, and by four times the last snapshot, from one to the next. */
-  readonly snapshotBytesMin?: number
-  /** In place of that. */
-  readonly compaction?: CompactionLimits
   /** Whether it leads also while its disk is full: what it knows can be read. Its owner asks {@link StateMachineHost.canDecide} before every decision. */
   readonly leadsWithoutRoom?: () => boolean
   /** It leads, and all that earlier leaders committed is in the machine. */
@@ -59,7 +49,6 @@ const upkeep: MachineUpkeep = { kind: 'machine-upkeep' }
 const upkeepMs = 1000
 /** Decisions and reads that may wait. */
 const waitingMax = 50_000
-const snapshotBytesMin = 1 << 20
 /** What one turn decides goes into one batch, up to this size. */
 const batchBytesMax = 1 << 20
 
@@ -72,6 +61,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #options: StateMachineOptions<Entry, Machine>
   readonly #replica: Replica
   readonly #entries: LogEntries<Entry, Machine>
+  readonly #trimming: LogTrimming
   /** The term that it decides in; 0: it does not. */
   #term = 0 as Term
   /** What this turn decided, not in the log yet: a record for each entry. */
@@ -82,9 +72,6 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   #reads: Read[] = []
   #waiting = 0
   #upkeepSet = false
-  /** Of the log since the last snapshot. */
-  #bytesSince: number
-  #snapshotBytes = 0
   /** Set while a message is handled. */
   #out!: Outbox
 
@@ -92,7 +79,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     this.#options = options
     this.#replica = options.replica
     this.#entries = options.entries
-    this.#bytesSince = options.replica.log.bytes
+    this.#trimming = new LogTrimming(options, out => this.#appendEmpty(out))
     this.#replica.own(this)
   }
 
@@ -111,6 +98,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   started (out: Outbox): void {
     this.#out = out
     this.#replica.start(out)
+    if (this.#trimming.isPending) this.#keepUp(out)
   }
 
   decide (entries: readonly Entry[], decided: Decided, out: Outbox): void {
@@ -181,13 +169,14 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   /** As follower: the entries are there by now. */
   appended (batch: Uint8Array): void {
-    this.#bytesSince += batch.length
+    this.#trimming.appended(batch.length)
     this.#keepUp(this.#out)
   }
 
   truncated (end: Offset): void {
     if (this.#term !== 0) this.#resign(this.#out)
     this.#entries.truncate(end)
+    this.#trimming.truncated()
   }
 
   // ---- one step further
@@ -204,7 +193,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     const batch = this.#batch.finish()
     const entries = this.#gathered
     const endOffset = this.#replica.append(batch, out)
-    this.#bytesSince += batch.length
+    this.#trimming.appended(batch.length)
     this.#entries.add({ endOffset, entries: () => entries, decided: this.#gatheredFor })
     this.#gathered = []
     this.#gatheredFor = []
@@ -233,34 +222,17 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     out.timer(upkeepMs, upkeep)
   }
 
-  /** Keeps the log short: a snapshot now and then, and what lies below the older of the two that are kept goes. */
   #upkeep (out: Outbox, now: number): void {
-    const { log, highWatermark } = this.#replica
+    const { log } = this.#replica
     this.#upkeepSet = false
     log.maintain(now, out)
-    const isDue = this.#isSnapshotDue
-    log.checkpoint(out, isDue ? { offset: this.#entries.appliedEnd, bytes: this.#takeSnapshot() } : undefined)
-    const start = Math.min(log.oldestSnapshotOffset - (this.#options.compaction?.overhead ?? 0), highWatermark) as Offset
-    const moves = start > log.logStartOffset
-    if (moves) log.deleteBefore(start, out)
-    if (isDue || moves || log.needsUpkeep) this.#keepUp(out)
+    if (this.#trimming.trim(out, now) || log.needsUpkeep) this.#keepUp(out)
   }
 
-  get #isSnapshotDue (): boolean {
-    const { log, highWatermark } = this.#replica
-    const { appliedEnd } = this.#entries
-    const { compaction, snapshotBytesMin: bytesMin = snapshotBytesMin } = this.#options
-    const hasGrown = compaction === undefined
-      ? this.#bytesSince >= Math.max(bytesMin, 4 * this.#snapshotBytes)
-      : appliedEnd - log.snapshotOffset >= compaction.changesMax
-    // What a majority has may be ahead of this disk.
-    return hasGrown && appliedEnd > log.snapshotOffset && appliedEnd <= Math.min(log.durableEndOffset, highWatermark)
-  }
-
-  #takeSnapshot (): Uint8Array {
-    const bytes = this.#replica.snapshot()
-    this.#snapshotBytes = bytes.length
-    this.#bytesSince = 0
-    return bytes
+  /** Appends a batch without entries. Replicas of every version apply it, and do not apply Raft's own before it. */
+  #appendEmpty (out: Outbox): void {
+    if (this.#term === 0 || !this.#replica.canAppend) return
+    const endOffset = this.#replica.append(logStartBatch(this.#replica.log.logStartOffset), out)
+    this.#entries.add({ endOffset, entries: () => [], decided: [] })
   }
 }

@@ -1,10 +1,11 @@
 /** A state machine on a replicated log: the same state everywhere, and everybody who asked is told once, through whatever happens to leaders and disks. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
+import { offsetName } from '../../src/log/segment.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { type StateMachine, StateMachineHost, type StateMachineOptions } from '../../src/replica/state-machine.ts'
 import type { Actor, Outbox } from '../../src/runtime/actor.ts'
-import { Cluster, type ClusterOptions, type Node, type Parts } from './kit.ts'
+import { Cluster, type ClusterOptions, directory, type Node, type Parts } from './kit.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -13,14 +14,19 @@ t.setTimeout(600_000)
 class Sums implements StateMachine<[key: string, add: number]> {
   readonly form = 'sums'
   values = new Map<string, number>()
-  apply ([key, add]: [string, number]): void { this.values.set(key, (this.values.get(key) ?? 0) * 3 % 1_000_003 + add) }
+  /** A negative number removes all keys. */
+  apply ([key, add]: [string, number]): void {
+    if (add < 0) this.values.clear()
+    else this.values.set(key, (this.values.get(key) ?? 0) * 3 % 1_000_003 + add)
+  }
+
   snapshot (): Array<[string, number]> { return [...this.values] }
   restore (values: ReadonlyArray<[string, number]>): void { this.values = new Map(values) }
   toString (): string { return JSON.stringify([...this.values].toSorted()) }
 }
 
 type State = LogEntries<[string, number], Sums>
-type Wishes = Pick<StateMachineOptions<[string, number], Sums>, 'compaction' | 'leadsWithoutRoom'>
+type Wishes = Pick<StateMachineOptions<[string, number], Sums>, 'compaction' | 'leadsWithoutRoom' | 'snapshotBytesMin'>
 interface Ask extends Message { readonly act: (owner: Owner, out: Outbox) => void }
 
 class Owner implements Actor {
@@ -148,6 +154,81 @@ t.test('the log stays short; who was away, and all after a loss of power, have t
   await cluster.even()
   t.same([...sum.states], [before])
   t.equal(sum.told.true + sum.refused, 480)
+  t.same(cluster.crashes, [])
+  await cluster.close()
+})
+
+const largeSegments: ClusterOptions = { config: { segmentBytesMax: 1 << 30 } }
+
+/** The size of a replica's segments and snapshots. */
+async function storedBytes ({ cluster, disk }: Node<State>): Promise<number> {
+  const names = (await cluster.within(disk.list(directory))).filter(name => /\.(log|snapshot)$/.test(name))
+  return names.reduce((bytes, name) => bytes + disk.peek(`${directory}/${name}`).length, 0)
+}
+
+t.test('a log that is written steadily stays short with large segments, also on a leader with a slow disk', async t => {
+  const sum = new Sum({}, largeSegments)
+  const { cluster } = sum
+  const leader = await sum.deciding()
+  leader.disk.delayMs = () => 30
+  for (let ms = 0; ms < 15_000; ms += 20) {
+    sum.add(leader, 'a', ms)
+    await cluster.run(20)
+  }
+  for (const { log } of cluster.live) t.ok(log.firstOffset > log.logEndOffset / 2, `it begins at ${log.firstOffset}`)
+  t.equal(cluster.leader, leader)
+  t.same(cluster.crashes, [])
+  await cluster.close()
+})
+
+for (const compaction of [undefined, { changesMax: 1000, overhead: 1000 }]) {
+  const kind = compaction === undefined ? 'bytes' : 'entries'
+  t.test(`an idle log in one large segment is removed after a start (snapshots by ${kind})`, async t => {
+    const wishes = { snapshotBytesMin: 1 << 30, ...compaction === undefined ? {} : { compaction } }
+    const sum = new Sum(wishes, largeSegments)
+    const { cluster } = sum
+    const restart = async (between: (node: Node<State>) => void = () => {}): Promise<void> => {
+      await cluster.close()
+      for (const node of cluster.nodes.values()) {
+        between(node)
+        node.start()
+      }
+      await sum.deciding()
+      await cluster.even()
+    }
+    const leader = await sum.deciding()
+    for (let i = 0; i < 500; i++) sum.add(leader, `key ${i % 3}`.padEnd(100), i)
+    await cluster.even()
+    const before = [...sum.states]
+    await restart()
+    t.ok(cluster.live.every(({ log }) => log.segmentCount === 1 && log.bytes > 50_000))
+    wishes.snapshotBytesMin = 2000
+    await restart()
+    await cluster.run(15_000)
+    for (const node of cluster.live) t.ok(await storedBytes(node) < 2000)
+    const writes = (): unknown => cluster.live.map(({ disk }) => disk.counts.get('write'))
+    const written = writes()
+    await cluster.run(15_000)
+    t.same(writes(), written, 'nothing more is written')
+    await restart(({ disk, log }) => disk.poke(`${directory}/${offsetName(log.snapshotOffset)}.snapshot`, new Uint8Array(9)))
+    t.same([...sum.states], before, 'the newest snapshot is not the only one')
+    t.same(cluster.crashes, [])
+    await cluster.close()
+  })
+}
+
+t.test('the files of a state that has shrunk shrink too', async t => {
+  const sum = new Sum({}, { ...largeSegments, initial: [1] })
+  const { cluster } = sum
+  const node = await sum.deciding()
+  for (let round = 0; round < 5; round++) {
+    for (let i = 0; i < 500; i++) sum.add(node, `key ${i}`.padEnd(100), i)
+    await cluster.run(2500)
+  }
+  t.ok(await storedBytes(node) > 100_000)
+  sum.add(node, '', -1)
+  await cluster.run(6 * 60_000)
+  t.ok(await storedBytes(node) < 2000)
   t.same(cluster.crashes, [])
   await cluster.close()
 })

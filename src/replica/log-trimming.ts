@@ -1,0 +1,161 @@
+/**
+ * Keeps the log of a state machine within a small multiple of its state. Files are removed by whole segments, so a
+ * snapshot also ends the segment.
+ *
+ * ```
+ *  while it is written   [ older snapshot … ][ newer snapshot … ][ … ]   what lies below the older one is removed
+ *  quiet and oversized                          one snapshot, twice [ ]  everything is removed
+ * ```
+ * The second case follows a burst, a state that has shrunk, or a segment of an earlier version that grew to a gigabyte.
+ */
+import type { Offset } from '../base/ids.ts'
+import type { Outbox } from '../runtime/actor.ts'
+import type { Replica } from './replica.ts'
+
+/** For a log that is kept short by the number of its entries. */
+export interface CompactionLimits {
+  /** Entries from one snapshot to the next. */
+  readonly changesMax: number
+  /** Entries that stay in the log below the older snapshot: they spare those who lag a little the whole of it. */
+  readonly overhead: number
+}
+
+export interface TrimmingOptions {
+  readonly replica: Replica
+  readonly entries: { readonly appliedEnd: Offset, readonly restoredBytes: number }
+  /** The log grows by so much, and by four times the last snapshot, from one to the next. */
+  readonly snapshotBytesMin?: number
+  /** In place of that. */
+  readonly compaction?: CompactionLimits
+}
+
+const snapshotBytesMin = 256 << 10
+/** A log that is written steadily holds up to three intervals between snapshots. */
+const intervalsMax = 4
+/** Measuring the state means encoding it, so a state that may have shrunk is measured at most this often. */
+const measureEveryMs = 5 * 60_000
+
+interface Snapshot {
+  readonly offset: Offset
+  readonly bytes: Uint8Array
+  /** It replaces the whole log below it. */
+  readonly isFinal: boolean
+}
+
+export class LogTrimming {
+  readonly #options: TrimmingOptions
+  readonly #replica: Replica
+  readonly #bytesMin: number
+  readonly #applyAll: (out: Outbox) => void
+  /** Taken and not yet saved. A majority can commit entries before this disk has them, so it may have to wait. */
+  #snapshot: Snapshot | undefined
+  /** Appended since the last snapshot. */
+  #bytesSince: number
+  #snapshotBytes: number
+  /** The size of the state as of an offset, and when that was measured. */
+  #measured = { bytes: 0, offset: -1, atMs: -Infinity }
+  /** Where the log ended in the previous round. */
+  #endSeen = -1
+
+  /** @param applyAll  on the leader, makes the applied entries reach the log's end, where Raft's own batches stand */
+  constructor (options: TrimmingOptions, applyAll: (out: Outbox) => void) {
+    this.#options = options
+    this.#replica = options.replica
+    this.#applyAll = applyAll
+    this.#bytesMin = options.snapshotBytesMin ?? snapshotBytesMin
+    this.#bytesSince = options.replica.log.bytes
+    this.#snapshotBytes = options.entries.restoredBytes
+  }
+
+  /** Whether {@link trim} has work to do even if nothing more is appended. */
+  get isPending (): boolean {
+    return this.#snapshot !== undefined || this.#isOversized(this.#measured.bytes) || this.#mayHaveShrunk
+  }
+
+  appended (bytes: number): void {
+    this.#bytesSince += bytes
+  }
+
+  /** The log was cut or replaced, so a snapshot that waits may describe what the log no longer holds. */
+  truncated (): void {
+    this.#snapshot = undefined
+  }
+
+  /** Does the next step, and writes the log's checkpoint. Call it once a second. @returns whether to call it again */
+  trim (out: Outbox, now: number): boolean {
+    const { log, highWatermark } = this.#replica
+    const { logEndOffset: end } = log
+    const isQuiet = end === this.#endSeen && end === log.durableEndOffset && end === highWatermark
+    this.#endSeen = end
+    if (this.#snapshot?.isFinal === false && this.#snapshot.offset <= log.snapshotOffset) this.#snapshot = undefined
+    if (this.#snapshot === undefined && isQuiet) this.#maybeTakeFinal(out, now)
+    if (this.#snapshot === undefined && this.#isDue) this.#take(this.#measure(now), false, out)
+    const snapshot = this.#snapshot
+    if (snapshot?.isFinal === true && snapshot.offset <= log.snapshotOffset) this.#removeBelow(snapshot, out)
+    else log.checkpoint(out, snapshot !== undefined && snapshot.offset <= log.durableEndOffset ? snapshot : undefined)
+    const start = Math.min(log.oldestSnapshotOffset - (this.#options.compaction?.overhead ?? 0), highWatermark)
+    const moves = start > log.logStartOffset
+    if (moves) log.deleteBefore(start as Offset, out)
+    return moves || this.isPending
+  }
+
+  get #isDue (): boolean {
+    const { log, highWatermark } = this.#replica
+    const { compaction, entries: { appliedEnd } } = this.#options
+    const hasGrown = compaction === undefined
+      ? this.#bytesSince >= this.#intervalBytes(this.#snapshotBytes)
+      : appliedEnd - log.snapshotOffset >= compaction.changesMax
+    return hasGrown && appliedEnd > log.snapshotOffset && appliedEnd <= highWatermark
+  }
+
+  #intervalBytes (stateBytes: number): number { return Math.max(this.#bytesMin, 4 * stateBytes) }
+
+  #isOversized (stateBytes: number): boolean {
+    return this.#replica.log.bytes + this.#snapshotBytes > intervalsMax * this.#intervalBytes(stateBytes)
+  }
+
+  get #mayHaveShrunk (): boolean {
+    return this.#measured.offset !== this.#options.entries.appliedEnd && this.#isOversized(0)
+  }
+
+  #maybeTakeFinal (out: Outbox, now: number): void {
+    const { bytes, atMs } = this.#measured
+    const isWorthMeasuring = this.#mayHaveShrunk && now - atMs >= measureEveryMs
+    const isAllApplied = this.#options.entries.appliedEnd === this.#replica.log.logEndOffset
+    if (!isWorthMeasuring && !this.#isOversized(bytes)) return
+    const state = isWorthMeasuring || isAllApplied ? this.#measure(now) : undefined
+    if (!this.#isOversized(this.#measured.bytes)) return
+    if (isAllApplied) this.#take(state!, true, out)
+    else this.#applyAll(out)
+  }
+
+  #measure (now: number): Uint8Array {
+    const bytes = this.#replica.snapshot()
+    this.#measured = { bytes: bytes.length, offset: this.#options.entries.appliedEnd, atMs: now }
+    return bytes
+  }
+
+  #take (bytes: Uint8Array, isFinal: boolean, out: Outbox): void {
+    const { log } = this.#replica
+    this.#snapshot = { offset: this.#options.entries.appliedEnd, bytes, isFinal }
+    this.#snapshotBytes = bytes.length
+    this.#bytesSince = 0
+    // Snapshots by the number of entries can be very frequent, and must not make a file each.
+    if (isFinal || log.segments.at(-1)!.size >= this.#bytesMin / 4) log.endSegment(out)
+  }
+
+  /**
+   * The older snapshot is useless without the log behind it. A copy of the final one takes its place, so that one
+   * damaged file does not lose the state. The copy is named by the offset before; its content says where it ends.
+   */
+  #removeBelow ({ offset, bytes }: Snapshot, out: Outbox): void {
+    const { log } = this.#replica
+    if (log.isWorking) return
+    if (log.closedEnd < offset) log.endSegment(out)
+    else if (log.firstOffset < offset) log.deleteBefore(offset, out)
+    else {
+      log.checkpoint(out, { offset: offset - 1 as Offset, bytes })
+      this.#snapshot = undefined
+    }
+  }
+}
