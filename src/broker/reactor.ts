@@ -74,6 +74,8 @@ const unsentBytesMax = 16 * 1024 * 1024
 const partitionsMax = 50_000
 /** Files that a thread keeps open for reading, and connections above the limit that it keeps open for HTTP. Fewer if the limit of descriptors is low. */
 const filesReadMax = 128
+/** A file that is not read any more is closed after one or two such periods. */
+const closeUnusedEveryS = 15
 const listenPollMs = 5
 /** A start that waits longer says what for. */
 const tellWaitMs = 1000
@@ -177,6 +179,7 @@ class Reactor {
     const { clock } = this.#ports
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, () => {
+      if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#partitions.measure()
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)

@@ -160,6 +160,23 @@ t.test('a file that was replaced is noticed', async t => {
   t.equal(reader.openFiles, 0)
 })
 
+t.test('a file that is not read any more is closed, so that a deleted segment frees its space', async t => {
+  const { disk, reader, read, reads, release, openFiles } = await heldOpen()
+  reader.closeUnused()
+  release()
+  await Promise.all(reads)
+  for (let period = 0; period < 3; period++) {
+    await read(0)
+    reader.closeUnused()
+    t.same(openFiles(), [1, 1], 'a file that is read stays open')
+  }
+  reader.closeUnused()
+  await setImmediate()
+  t.same(openFiles(), [0, 0])
+  t.ok(await read(0), 'it is opened again')
+  t.equal(disk.misuses, 0)
+})
+
 interface HeldOpen {
   readonly disk: CountingDisk
   readonly reader: SegmentReader

@@ -1,0 +1,166 @@
+/** One read of a {@link SegmentReader}: finds the whole batches that a plan asks for in a file that is open. */
+import { fillerBatch } from '../record/hidden-batch.ts'
+import {
+  baseOffsetOf, batchBytesOf, batchHeaderBytes, batchMagic, isHidden, leaderEpochOf, magicOf, nextOffsetOf
+} from '../record/record-batch.ts'
+import { AbortedBatches } from './aborted-range.ts'
+import type { ReadBuffer, ReadBuffers } from './read-buffers.ts'
+import type { ReadPace } from './read-pace.ts'
+import type { ReadPlan } from './read-plan.ts'
+import type { OpenFile, ReadDone, ReadLease, SegmentReader } from './segment-reader.ts'
+
+/** Read beyond `maxBytes`, because the position may lie an index interval before the wanted batch. */
+export const slackBytes = 16384
+/** More always goes to the pool: what a thread may read at a time. Most clients ask for 1 MiB of a partition; then a few headers of hidden batches may follow. */
+const hereBytesMax = (1 << 20) + 5 * slackBytes
+/** A read that has passed over so many bytes of hidden batches ends with a filler. */
+const hiddenBytesMax = 4 << 20
+
+/** One read under way: usually one piece, more when the wanted batch lies further on or is larger than asked for. */
+export class Reading {
+  readonly #reader: SegmentReader
+  readonly #buffers: ReadBuffers
+  readonly #pace: ReadPace
+  readonly #open: OpenFile
+  readonly #plan: ReadPlan
+  readonly #aborted: AbortedBatches | undefined
+  readonly #end: number
+  readonly #maxBytes: number
+  readonly #minOneBatch: boolean
+  readonly #done: ReadDone
+  #position: number
+  #buffer: ReadBuffer | undefined
+  #wanted = 0
+  /** Read so far, and only hidden batches were there. */
+  #searchedBytes = 0
+  #startMs = 0
+  /** Hidden batches from the wanted offset on, before the first visible one. */
+  #hiddenBytes = 0
+  /** Where they end: the offset after them, and the position. */
+  #hiddenEndOffset = 0
+  #hiddenEnd = 0
+  #hiddenTerm = 0
+
+  constructor (
+    reader: SegmentReader, buffers: ReadBuffers, pace: ReadPace, open: OpenFile, plan: ReadPlan, position: number, end: number,
+    maxBytes: number, minOneBatch: boolean, done: ReadDone
+  ) {
+    this.#reader = reader
+    this.#buffers = buffers
+    this.#pace = pace
+    this.#open = open
+    this.#plan = plan
+    const aborted = plan.aborted!
+    this.#aborted = aborted.length === 0 ? undefined : new AbortedBatches(aborted)
+    this.#position = position
+    this.#end = end
+    this.#maxBytes = maxBytes
+    this.#minOneBatch = minOneBatch
+    this.#done = done
+  }
+
+  /** Reads `wanted` bytes from the present position on. `exactly`: fewer would not help, so take memory beyond the bound if need be. */
+  start (wanted: number, exactly = false): void {
+    this.#buffer = this.#buffers.take(wanted, exactly)
+    this.#wanted = Math.min(wanted, this.#buffer.bytes.length)
+    const into = this.#buffer.bytes.subarray(0, this.#wanted)
+    this.#startMs = this.#pace.nowMs
+    if (this.#searchedBytes + this.#wanted > hereBytesMax || !this.#pace.isHere(this.#open, this.#plan.hot, this.#startMs)) {
+      this.#open.file.read(into, this.#position, this.#onRead)
+      return
+    }
+    let count = 0
+    try {
+      count = this.#open.file.readNow(into, this.#position)
+    } catch (error) {
+      return this.#finish(error as Error)
+    }
+    this.#pace.note(this.#open, this.#startMs, true)
+    this.#handle(count)
+  }
+
+  readonly #onRead = (error: Error | undefined, count: number): void => {
+    if (error !== undefined) return this.#finish(error)
+    this.#pace.note(this.#open, this.#startMs, false)
+    this.#handle(count)
+  }
+
+  /** Finds the whole batches that were asked for among the bytes read. */
+  #handle (count: number): void {
+    const { offset, endOffset } = this.#plan
+    const bytes = this.#buffer!.bytes
+    let at = 0
+    let size = 0
+    for (;; at += size) {
+      if (count - at < batchHeaderBytes) {
+        const left = this.#end - this.#position - at
+        if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
+        if (this.#hiddenBytes > 0) this.#searchedBytes += count
+        // Where large hidden batches stand one behind the other their bodies need not be read.
+        return this.#again(at, Math.min(at > count && this.#hiddenBytes > 0 ? slackBytes : this.#maxBytes + slackBytes, left), false)
+      }
+      if (magicOf(bytes, at) !== batchMagic || batchBytesOf(bytes, at) < batchHeaderBytes) return this.#finish(undefined)
+      size = batchBytesOf(bytes, at)
+      if (nextOffsetOf(bytes, at) <= offset) continue
+      if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
+      if (!this.#isLeftOut(bytes, at)) break
+      this.#passOver(bytes, at, size)
+      if (this.#hiddenBytes >= hiddenBytesMax) return this.#finish(undefined)
+    }
+    if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
+    if (at + size > count) {
+      if (this.#position + at + size > this.#end) return this.#finish(undefined)
+      const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
+      return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
+    }
+    const start = at
+    let end = at
+    /** The last batch for the client: where it is now, and where it ended. */
+    let last = at
+    let lastEnd = at
+    do {
+      if (!this.#isLeftOut(bytes, at)) {
+        if (end < at) bytes.copyWithin(end, at, at + size)
+        last = end
+        end += size
+        lastEnd = at + size
+      }
+      at += size
+      if (count - at < batchHeaderBytes || magicOf(bytes, at) !== batchMagic) break
+      size = batchBytesOf(bytes, at)
+    } while (size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes && baseOffsetOf(bytes, at) < endOffset)
+    this.#reader.finished(this.#open, this.#plan, nextOffsetOf(bytes, last), this.#position + lastEnd)
+    this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
+  }
+
+  /** The reader is not to get this batch. */
+  #isLeftOut (bytes: Uint8Array, at: number): boolean {
+    return this.#plan.visibleOnly && (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
+  }
+
+  #passOver (bytes: Uint8Array, at: number, size: number): void {
+    this.#hiddenBytes += size
+    this.#hiddenEndOffset = nextOffsetOf(bytes, at)
+    this.#hiddenEnd = this.#position + at + size
+    this.#hiddenTerm = leaderEpochOf(bytes, at)
+  }
+
+  #again (at: number, wanted: number, exactly: boolean): void {
+    this.#buffers.give(this.#buffer!)
+    this.#buffer = undefined
+    this.#position += at
+    this.start(wanted, exactly)
+  }
+
+  /** No visible batch was found. */
+  #finish (error: Error | undefined): void {
+    if (this.#buffer !== undefined) this.#buffers.give(this.#buffer)
+    const passed = error === undefined && this.#hiddenBytes > 0
+    this.#reader.finished(this.#open, this.#plan, passed ? this.#hiddenEndOffset : -1, this.#hiddenEnd)
+    this.#done(error, passed ? fillerLease(this.#plan.offset, this.#hiddenEndOffset, this.#hiddenTerm) : undefined, 0)
+  }
+}
+
+export function fillerLease (offset: number, endOffset: number, term: number): ReadLease {
+  return { bytes: fillerBatch(offset, endOffset, term), release: () => {} }
+}
