@@ -56,6 +56,8 @@ export class LogFiles {
   leavingAlways = false
   /** The last failure of the disk. */
   failure: unknown
+  /** The last snapshot could not be saved because the disk was full. */
+  snapshotLacksSpace = false
   /** Without trust in what the operating system holds, checkpoints claim only what was synced. */
   #trustWritten = true
   /** The file whose last sync failed. */
@@ -132,8 +134,14 @@ export class LogFiles {
   async checkpoint (states: ProducerStates | undefined): Promise<void> {
     const segment = this.writing
     const { indexEntries } = this.state()
-    if (indexEntries - segment.indexSaved >= indexEntriesUnsavedMax) await appendIndexes(this.#disk, this.directory, segment, indexEntries)
-    if (states !== undefined) await this.#snapshots.save(states.offset, states.bytes)
+    try {
+      if (indexEntries - segment.indexSaved >= indexEntriesUnsavedMax) await appendIndexes(this.#disk, this.directory, segment, indexEntries)
+      if (states !== undefined) await this.#snapshots.save(states.offset, states.bytes)
+      if (states !== undefined) this.snapshotLacksSpace = false
+    } catch (error) {
+      if (states !== undefined) this.snapshotLacksSpace = isDiskFull(error)
+      throw error
+    }
     // The state of now: a sync that failed meanwhile may have cut the log, and the list of terms with it.
     await this.#checkpoints.save(this.state(), this.epochs, false)
   }

@@ -39,9 +39,8 @@ export class LogStart {
   moved (offset: Offset, canSave: boolean, out: EffectSink): void {
     const isFurther = offset > this.offset
     if (isFurther) this.offset = offset
-    this.#doomed.push(...this.#files.takeBelow(this.offset))
     if (isFurther) this.retry(canSave, out)
-    else this.#remove(out)
+    else this.release(out)
   }
 
   /** Removes files that the log's owner has needed until now. */
@@ -53,7 +52,7 @@ export class LogStart {
   /** Goes on with what is still to be done. */
   retry (canSave: boolean, out: EffectSink): void {
     if (this.#files.startOffset > this.offset) this.move(this.#files.startOffset, canSave, out)
-    this.#remove(out)
+    this.release(out)
   }
 
   #remove (out: EffectSink): void {

@@ -64,6 +64,9 @@ export abstract class ReadableLog {
   /** Up to here the owner's states are on disk for good: what the log tells of them below may go. 0: none are. */
   get snapshotOffset (): Offset { return this.files.snapshotOffset }
 
+  /** See {@link LogFiles.snapshotLacksSpace}. */
+  get snapshotLacksSpace (): boolean { return this.files.snapshotLacksSpace }
+
   /** The oldest that is kept: a newer one that is damaged must not be the only one. */
   get oldestSnapshotOffset (): Offset { return this.files.oldestSnapshotOffset }
 

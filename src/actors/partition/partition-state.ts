@@ -38,6 +38,8 @@ export class PartitionState implements DerivedState {
   highestJob = 0
   /** Where the oldest file begins that has something of a pending message. After a start it is not known which that is: all stay. */
   bodiesFrom = 0
+  /** Exclusive: a start needs no batch below to rebuild this state. Later files stay, even below the log's start. */
+  savedEnd = 0
 
   /** Undefined: the topic does not want it. */
   dedup: Deduplication | undefined
@@ -52,7 +54,7 @@ export class PartitionState implements DerivedState {
     else this.dedup.configure(dedup)
   }
 
-  get keptFrom (): number { return this.pendingFrom === undefined ? Infinity : this.bodiesFrom }
+  get keptFrom (): number { return Math.min(this.savedEnd, this.pendingFrom === undefined ? Infinity : this.bodiesFrom) }
 
   apply (batch: Uint8Array): void {
     if (isMarker(batch, 0)) return this.end(batch, baseOffsetOf(batch, 0))

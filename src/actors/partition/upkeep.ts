@@ -9,6 +9,7 @@
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
+import type { Log } from '../../log/log.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from '../pending/pending.ts'
@@ -54,7 +55,7 @@ export class Upkeep {
   /** Something was appended since the last round. */
   #written = false
   #checkpointedAt = -Infinity
-  #bytesSinceSnapshot = 0
+  #bytesSinceSnapshot: number
   /** Waits until what it stands for is durable and committed. */
   #snapshot: Snapshot | undefined
   #snapshotVersion: number
@@ -68,6 +69,8 @@ export class Upkeep {
     this.#pending = options.pending
     this.#snapshotVersion = options.replica.state.configurations.version
     this.#endSeen = options.replica.log.logEndOffset
+    this.#bytesSinceSnapshot = bytesBehindSnapshot(options.replica.log)
+    this.#noteSaved()
   }
 
   started (out: Outbox): void {
@@ -91,8 +94,8 @@ export class Upkeep {
   /** So much more is in the log. */
   took (bytes: number): void {
     this.#bytesSinceSnapshot += bytes
-    if (this.#bytesSinceSnapshot < snapshotBytes) return
-    this.#takeSnapshot()
+    // Replacing one that waits for its commit could put off saving for as long as the load lasts.
+    if (this.#bytesSinceSnapshot >= snapshotBytes && this.#snapshot === undefined) this.#takeSnapshot()
   }
 
   /** The log was cut: the snapshot that waits may have what is gone. */
@@ -112,7 +115,9 @@ export class Upkeep {
       this.#endSeen = log.logEndOffset
       this.#written = true
     }
-    if (this.#written || log.needsUpkeep || this.#deletions.isWaiting || this.#canSaveSnapshot) this.#set(out)
+    if (this.#isSet) return
+    const isWaiting = log.needsUpkeep || this.#deletions.isWaiting || this.#canSaveSnapshot || this.#isDeletedUnsaved
+    if (this.#written || isWaiting) this.#set(out)
   }
 
   /** An idle partition has no timer for this: the first append after a pause sets it, and it ends one round after the last. */
@@ -125,10 +130,12 @@ export class Upkeep {
   #keepUp (out: Outbox, now: number): void {
     const { log } = this.#replica
     this.#isSet = false
+    this.#noteSaved()
     log.maintain(now, out)
     const due = now - this.#checkpointedAt >= upkeepMs
     if (due) {
       this.#checkpointedAt = now
+      if (this.#isDeletedUnsaved && this.#snapshot === undefined) this.#takeSnapshot()
       log.checkpoint(out, this.#takeSavableSnapshot())
       this.#fileAborted(out)
       this.#pending.lookForRoom(out, now)
@@ -143,6 +150,21 @@ export class Upkeep {
   #fileAborted (out: Outbox): void {
     const { transactions } = this.#options.state
     if (transactions !== undefined) fileAborted(transactions, this.#replica.log, out)
+  }
+
+  /** Lets the log remove the files that a snapshot covers. A full disk cannot wait for one. */
+  #noteSaved (): void {
+    const { log } = this.#replica
+    const { state } = this.#options
+    const cannotWait = (log.refusal === 'full' || log.snapshotLacksSpace) && state.highestJob === 0
+    state.savedEnd = cannotWait ? this.#replica.state.neededFrom(log.snapshotOffset) : log.snapshotOffset
+  }
+
+  /** Whole segments were deleted, and no snapshot has their producers, transactions and known messages yet. */
+  get #isDeletedUnsaved (): boolean {
+    const { savedEnd } = this.#options.state
+    const { log } = this.#replica
+    return log.logStartOffset > savedEnd && log.readableSegments[0]!.base > savedEnd
   }
 
   /** Notes the state as of the log's end; it is saved once all of that is committed. */
@@ -178,12 +200,19 @@ export class Upkeep {
     this.#fileAborted(out)
     this.#pending.releaseFiles(out)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
-    // What batches said of their producers is to be in a snapshot before they go. A full disk cannot wait for one.
-    log.applyRetention(wallMs, out, log.refusal === 'full' && state.highestJob === 0 ? neededFrom : log.snapshotOffset, this.#pending.hiddenBytes)
-    const [, second] = log.readableSegments
-    const isCovered = neededFrom === Infinity && (second === undefined || second.base <= log.snapshotOffset)
+    this.#noteSaved()
+    log.applyRetention(wallMs, out, state.savedEnd, this.#pending.hiddenBytes)
+    const [first, second = first] = log.readableSegments
+    const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()
     this.watchLog(out)
     return isCovered
   }
+}
+
+/** At least what the start has replayed. It counts towards the next snapshot, or each crash would make starts longer. */
+function bytesBehindSnapshot ({ segments, snapshotOffset, logEndOffset }: Log): number {
+  return segments
+    .filter((_, index) => (segments[index + 1]?.base ?? logEndOffset) > snapshotOffset)
+    .reduce((bytes, { size }) => bytes + size, 0)
 }

@@ -232,6 +232,45 @@ t.test('a start knows what was sent before, after a stop and after a kill', asyn
   await cluster.close()
 })
 
+/** Deletes several segments, of which the first has the message `a` from an idempotent producer. */
+async function deleted (beforeDeletion: (leader: Replying) => void = () => {}) {
+  const cluster = new PartitionCluster({ dedup: byId, initial: [1], config: { segmentBytesMax: 200 } })
+  const leader = await cluster.elected()
+  const { baseOffset } = await sent(cluster, leader, ['a'], { producerId: 7, producerEpoch: 0, baseSequence: 0 })
+  await cluster.fill(5, 1, 100)
+  beforeDeletion(leader)
+  await cluster.call(leader, { kind: 'delete-records', offset: -1 })
+  const restarted = async (): Promise<Replying> => {
+    leader.crash(true)
+    leader.start()
+    return await cluster.elected()
+  }
+  return { cluster, leader, baseOffset, restarted }
+}
+
+for (const waitMs of [0, 1500, 5000]) {
+  t.test(`messages and producers are known after a power loss ${waitMs} ms after their records were deleted`, async t => {
+    const { cluster, baseOffset, restarted } = await deleted()
+    await cluster.run(waitMs)
+    const leader = await restarted()
+    t.match(await sent(cluster, leader, ['a']), { errorCode: 0, baseOffset })
+    t.match(leader.state.producers.check(7, 0, 0, 0), { kind: 'duplicate', baseOffset })
+    await cluster.until(() => leader.log.segmentCount === 1, 'the files are removed')
+    await cluster.close()
+  })
+}
+
+t.test('a disk without space for a snapshot is freed by a deletion, and gets the snapshot afterwards', async t => {
+  const { cluster, leader, baseOffset, restarted } = await deleted(({ disk }) => {
+    disk.fault = (operation, path) => operation === 'write' && path.includes('.snapshot') ? 'ENOSPC' : undefined
+  })
+  await cluster.until(() => leader.log.segmentCount === 1, 'the files are removed')
+  leader.disk.fault = undefined
+  await cluster.until(() => leader.log.snapshotOffset >= leader.log.firstOffset, 'a snapshot', 60_000)
+  t.match(await sent(cluster, await restarted(), ['a']), { errorCode: 0, baseOffset })
+  await cluster.close()
+})
+
 t.test('a transaction is neither compared nor remembered', async t => {
   const state = new PartitionState(byId)
   const batch = batchOf([withId('a')], { producerId: 5, producerEpoch: 0, baseSequence: 0, attributes: 0x10 })

@@ -141,7 +141,7 @@ t.test('who is behind begins anew with a start in the middle of a batch, and hid
   await cluster.fill(12, 3, 100)
   const start = leader.log.segments[2]!.base + 1
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: start }), { errorCode: 0, logStartOffset: start })
-  t.equal(leader.log.firstOffset, start - 1)
+  await cluster.until(() => leader.log.firstOffset === start - 1, 'a snapshot covers the deleted files, and they go')
   other.start()
   await cluster.until(() => cluster.live.length === 3 && cluster.isEven && starts(cluster).every(offset => offset === start), 'all begin there')
   t.ok(cluster.links.sent.get('reset-log')! > 0)
