@@ -1,6 +1,6 @@
 /** The broker of this project as a job queue: its port is the one for clients of beanstalkd. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePort } from './harness.ts'
+import { freePort } from '../test/ports.ts'
 import { answersJobs } from './peers/beanstalkd.ts'
 import { dataFolder, type RingmqOptions, startRingmq, type Subject } from './subjects.ts'
 

@@ -1,9 +1,9 @@
 /** What can be measured over the network: the broker of this project and the limit, each in a process of its own. */
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { freePort, peersRoot, projectRoot } from './harness.ts'
+import { freePort, freePorts } from '../test/ports.ts'
+import { peersRoot, projectRoot } from './harness.ts'
 import { Client } from './loads/client.ts'
 import { Server } from './process-stats.ts'
 import { startCommand } from './start-command.ts'
@@ -37,24 +37,6 @@ export function dataFolder (name: string): string {
     process.once('exit', () => { rmSync(own, { recursive: true, force: true, maxRetries: 20 }) })
   }
   return join(ownFolder, name)
-}
-
-async function isFree (port: number): Promise<boolean> {
-  return await new Promise(resolve => {
-    const server = createServer().once('error', () => resolve(false))
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
-  })
-}
-
-/** The first of `count` consecutive ports of the loopback that were free a moment ago. */
-async function freePorts (count: number): Promise<number> {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    const first = await freePort()
-    let free = 1
-    while (free < count && first + free <= 65_535 && await isFree(first + free)) free++
-    if (free === count) return first
-  }
-  throw new Error(`found no ${count} consecutive free ports`)
 }
 
 export interface RingmqOptions {

@@ -1,7 +1,7 @@
 /** Three NATS servers with JetStream: a stream of three copies is a Raft group of theirs. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../harness.ts'
+import { freePort } from '../../test/ports.ts'
 import { natsRequest } from '../loads/nats-append.ts'
 import { natsProgram } from '../peers/nats.ts'
 import { Server } from '../process-stats.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { existsSync, mkdirSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
-import { freePort } from '../harness.ts'
+import { freePort } from '../../test/ports.ts'
 import { Server } from '../process-stats.ts'
 import { dataFolder, type Flush, type Subject } from '../subjects.ts'
 

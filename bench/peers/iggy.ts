@@ -1,7 +1,8 @@
 /** Apache Iggy, one node with only its TCP listener: an optional peer, left out where its program is missing. */
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { freePort, peersRoot } from '../harness.ts'
+import { freePort } from '../../test/ports.ts'
+import { peersRoot } from '../harness.ts'
 import { answersIggy, iggyUser } from '../loads/iggy-append.ts'
 import type { Flush, Subject } from '../subjects.ts'
 import { startIsolated } from './isolated.ts'

@@ -6,7 +6,8 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { groupsTopic } from '../../src/base/internal-topics.ts'
-import { freePort, peersRoot } from '../harness.ts'
+import { freePort } from '../../test/ports.ts'
+import { peersRoot } from '../harness.ts'
 import { type Finished, runProgram, Server } from '../process-stats.ts'
 
 export const kafkaVersion = '4.3.1'

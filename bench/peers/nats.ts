@@ -1,7 +1,8 @@
 /** NATS with JetStream, built by Go from its module: an optional peer, left out where Go cannot fetch it. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort, peersRoot } from '../harness.ts'
+import { freePort } from '../../test/ports.ts'
+import { peersRoot } from '../harness.ts'
 import { natsRequest } from '../loads/nats-append.ts'
 import { runProgram, Server } from '../process-stats.ts'
 import { dataFolder, type Flush, type Subject } from '../subjects.ts'

@@ -1,7 +1,8 @@
 /** Tansu, a broker of Kafka's protocol, built by Cargo from its crate: an optional peer, left out where Cargo cannot build it. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePort, peersRoot } from '../harness.ts'
+import { freePort } from '../../test/ports.ts'
+import { peersRoot } from '../harness.ts'
 import { runProgram } from '../process-stats.ts'
 import { answersKafka, type Subject } from '../subjects.ts'
 import { startIsolated } from './isolated.ts'

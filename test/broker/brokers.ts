@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
-import { freePort } from '../discovery/kit.ts'
+import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'
 

@@ -1,6 +1,6 @@
 /** Brokers that come back elsewhere or with a folder that was replaced. */
 import t from 'tap'
-import { freePort } from '../discovery/kit.ts'
+import { freePort } from '../ports.ts'
 import { Brokers } from './brokers.ts'
 
 // A busy machine is no failure.

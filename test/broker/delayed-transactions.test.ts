@@ -2,6 +2,7 @@
 import kafkajs, { type Kafka, type Transaction } from 'kafkajs'
 import t from 'tap'
 import { type Broker, startBroker } from '../../src/index.ts'
+import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'
 import { RawClient } from './raw-client.ts'
@@ -14,7 +15,7 @@ const clientOf = ({ address }: Broker): Kafka => new kafkajs.Kafka({ brokers: [a
 t.test('a transaction that commits has its delayed messages delivered, one that aborts none', async t => {
   const dataDir = await temporaryFolder(t)
   const start = async (port: number): Promise<Broker> => await startBroker({ dataDir, port, loggingLevel: 'fatal' })
-  let broker = await start(0)
+  let broker = await start(await freePort())
   t.teardown(async () => await broker.close())
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true' })

@@ -3,15 +3,15 @@ import { once } from 'node:events'
 import net from 'node:net'
 import t from 'tap'
 import { startBroker } from '../../src/broker/broker.ts'
-import { reservePort } from '../../src/net/listener.ts'
 import { play } from '../net/beanstalk/play.ts'
+import { freePort } from '../ports.ts'
 
 const inMemory = { dataDir: 'memory', port: 0, loggingLevel: 'silent' } as const
 
 t.test('a broker inside another program has none unless it is asked for', async t => {
   await using without = await startBroker(inMemory)
   t.equal(without.jobsPort, 0)
-  const jobsPort = await reservePort('127.0.0.1', 0)
+  const jobsPort = await freePort()
   await using broker = await startBroker({ ...inMemory, jobsPort })
   t.equal(broker.jobsPort, jobsPort)
   t.match(await play(jobsPort, 'a put 0 0 60 5~hello\na reserve\na delete 1'), /INSERTED 1(.*\n){2}.*RESERVED 1 5\\r\\nhello(.*\n){2}.*DELETED/)
@@ -28,14 +28,14 @@ t.test('a taken port is an error only if somebody chose it', async t => {
 })
 
 t.test('the port of Kafka clients is taken too', async t => {
-  const port = await reservePort('127.0.0.1', 0)
+  const port = await freePort()
   await t.rejects(startBroker({ ...inMemory, port, jobsPort: port }), { code: 'EADDRINUSE' })
   await using broker = await startBroker({ ...inMemory, port, jobsPort: port }, { mayMissJobs: true })
   t.equal(broker.jobsPort, 0)
 })
 
 t.test('a broker that stops does not wait for workers that wait for jobs', async t => {
-  const jobsPort = await reservePort('127.0.0.1', 0)
+  const jobsPort = await freePort()
   const broker = await startBroker({ ...inMemory, jobsPort })
   const worker = net.connect(jobsPort, '127.0.0.1')
   worker.write('use fax\r\nreserve\r\n')
@@ -45,7 +45,7 @@ t.test('a broker that stops does not wait for workers that wait for jobs', async
 })
 
 t.test('the jobs of a broker that stops are ready when it starts again', async t => {
-  const jobsPort = await reservePort('127.0.0.1', 0)
+  const jobsPort = await freePort()
   const settings = { ...inMemory, dataDir: t.testdir(), jobsPort }
   const broker = await startBroker(settings)
   const worker = net.connect(jobsPort, '127.0.0.1')
@@ -59,7 +59,7 @@ t.test('the jobs of a broker that stops are ready when it starts again', async t
 })
 
 t.test('the metrics page shows each tube', async t => {
-  const jobsPort = await reservePort('127.0.0.1', 0)
+  const jobsPort = await freePort()
   await using broker = await startBroker({ ...inMemory, jobsPort, metricsTubes: 1 })
   await play(jobsPort, 'a use fax\na put 0 0 60 1~x\na put 0 60 60 1~y\na use mail\na put 0 0 60 1~z')
   const text = await (await fetch(`http://${broker.address}/metrics`)).text()

@@ -11,7 +11,7 @@ import { listGroups } from '../../src/protocol/apis/list-groups.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
-import { freePort } from '../discovery/kit.ts'
+import { freePorts } from '../ports.ts'
 import { until } from '../until.ts'
 import { Brokers } from './brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
@@ -130,7 +130,7 @@ t.test('in a cluster, every broker names the same threads', async t => {
 })
 
 t.test('ports that cannot be had are refused by name', async t => {
-  const port = await freePort()
+  const port = await freePorts(threads)
   const start = async (options: object): Promise<Broker> => await open(t, { threadPort: port, ...options })
   await t.rejects(start({ jobsPort: port + 1 }), { message: `the threads need the ports ${port} to ${port + 1}, but not ${port + 1}, as jobs_port has it; choose others with thread_port` })
   await t.rejects(start({ threadPort: 0, advertisedPort: 65_535 }), { message: /behind port 65535, and the last port is 65535/ })

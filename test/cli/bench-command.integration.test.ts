@@ -6,7 +6,7 @@ import t from 'tap'
 import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { Counted, sharedCounts, ThreadCounts } from '../../src/cli/bench/counts.ts'
-import { freePort } from '../discovery/kit.ts'
+import { freePort } from '../ports.ts'
 import { examples } from './help-examples.ts'
 import { type Output, runHere } from './in-process.ts'
 

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { existsSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { freePort } from '../ports.ts'
 import { ringmq, startRingmq } from './kit.ts'
 
 t.setTimeout(600_000)
@@ -41,12 +42,8 @@ t.test('the end of its terminal stops it in order', async t => {
 
 t.test('a signal ends a start, also that of the first process in a container', async t => {
   const other = createServer(() => {}).listen(0, '127.0.0.1')
-  const own = createServer().listen(0, '127.0.0.1')
-  const addresses = await Promise.all([own, other].map(async server => {
-    await once(server, 'listening')
-    return `127.0.0.1:${(server.address() as { port: number }).port}`
-  }))
-  own.close()
+  await once(other, 'listening')
+  const addresses = [await freePort(), (other.address() as { port: number }).port].map(port => `127.0.0.1:${port}`)
   t.teardown(() => other.close())
   const dir = join(t.testdir(), 'data')
   const broker = startRingmq(['broker', '--threads', '1', '--bind-port', '0', '--data-dir', dir, '--raft-addr', addresses[0]!, '--discovery-endpoints', addresses.join()])

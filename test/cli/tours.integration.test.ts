@@ -4,7 +4,8 @@
  */
 import { existsSync } from 'node:fs'
 import t, { type Test } from 'tap'
-import { EtcdServer, freePort, withoutEtcd } from '../discovery/kit.ts'
+import { EtcdServer, withoutEtcd } from '../discovery/kit.ts'
+import { freePort } from '../ports.ts'
 import { type Run, ringmq, type Running, startRingmq } from './kit.ts'
 
 t.setTimeout(600_000)

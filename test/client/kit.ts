@@ -7,6 +7,7 @@ import { Reader } from '../../src/protocol/reader.ts'
 import { Writer } from '../../src/protocol/writer.ts'
 import { batchHeaderBytes, recordCountOf } from '../../src/record/record-batch.ts'
 import { readRecords } from '../../src/record/records.ts'
+import { freePort } from '../ports.ts'
 
 /** Listens until the test ends, and hands each connection to `handle`. */
 export async function serve (t: Test, handle: (socket: Socket) => void): Promise<{ host: string, port: number }> {
@@ -22,11 +23,7 @@ export async function serve (t: Test, handle: (socket: Socket) => void): Promise
 
 /** Different addresses at which nobody listens any more. */
 export async function closedAddresses (count: number): Promise<Array<{ host: string, port: number }>> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map(async server => await once(server, 'listening')))
-  const addresses = servers.map(server => ({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }))
-  await Promise.all(servers.map(async server => await once(server.close(), 'close')))
-  return addresses
+  return await Promise.all(Array.from({ length: count }, async () => ({ host: '127.0.0.1', port: await freePort() })))
 }
 
 /** A broker that answers each request as `answer` says for the API's name, now or later, but in order; `'end'` ends the connection. Requests have to be small. */

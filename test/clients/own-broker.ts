@@ -1,9 +1,9 @@
 /** The broker of this checkout, in a process of its own, as its users start it. */
 import { join } from 'node:path'
-import { freePort } from '../../bench/harness.ts'
 import { Server } from '../../bench/process-stats.ts'
 import { startCommand } from '../../bench/start-command.ts'
 import { answersKafka } from '../../bench/subjects.ts'
+import { freePort } from '../ports.ts'
 
 /** On a machine that does much else. */
 const startsWithinMs = 300_000

@@ -5,7 +5,7 @@
  * - `proxy`: where namespaces are not permitted. Each broker tells the others a proxy's address; the proxy holds bytes back.
  * - `plain`: all on the loopback, nothing can be broken.
  */
-import { freePort } from '../../bench/harness.ts'
+import { freePort } from '../ports.ts'
 import { NamespaceNetwork } from './namespaces.ts'
 import { ProxyNetwork } from './proxy.ts'
 

@@ -6,7 +6,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import { freePort } from '../../bench/harness.ts'
+import { freePort } from '../ports.ts'
 import type { Network, Party, Place } from './network.ts'
 
 interface Pipe {

@@ -7,7 +7,7 @@ import { startBroker } from '../../src/index.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf } from '../broker/requests.ts'
-import { freePort } from '../discovery/kit.ts'
+import { freePort } from '../ports.ts'
 import { Clients, readStored, type StoredTopic } from './stored.ts'
 
 interface Holds {

@@ -1,28 +1,19 @@
 /** An etcd of the test's own, and what tests of discovery share. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
-import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { Logger } from '../../src/base/logger.ts'
 import type { MemberId, NodeId } from '../../src/base/ids.ts'
 import type { BrokerRecord } from '../../src/discovery/etcd-cluster.ts'
+import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
+
+export { freePort }
 
 /** Why tests with a real etcd cannot run here; undefined: they can. */
 export const withoutEtcd: string | undefined = spawnSync('etcd', ['--version']).status === 0 ? undefined : 'there is no etcd in PATH (Debian: apt-get install etcd-server)'
-
-export async function freePort (): Promise<number> {
-  const server = net.createServer()
-  return await new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen({ host: '127.0.0.1', port: 0 }, () => {
-      const { port } = server.address() as net.AddressInfo
-      server.close(() => resolve(port))
-    })
-  })
-}
 
 /** Keeps what is logged: `level message`. */
 export function keepLines (lines: string[]): Logger {

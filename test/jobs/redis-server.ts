@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { Test } from 'tap'
 import { redisCall } from '../../bench/loads/redis-append.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import { freePort } from '../discovery/kit.ts'
+import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 
 const program = '/usr/bin/redis-server'

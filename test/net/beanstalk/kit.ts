@@ -10,9 +10,10 @@ import { openLog } from '../../../src/base/logger.ts'
 import { decode, encode } from '../../../src/base/msgpack.ts'
 import { JobsServer, type JobsServerOptions } from '../../../src/net/beanstalk/jobs-server.ts'
 import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
-import { Listener, reservePort } from '../../../src/net/listener.ts'
+import { Listener } from '../../../src/net/listener.ts'
 import { isForeign } from '../../../src/net/peers/partition-frames.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
+import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'
 import { MemoryLeader } from './memory-leader.ts'
 import type { Time } from './play.ts'
@@ -124,7 +125,7 @@ export async function startServer (options: Partial<JobsServerOptions> & { isFar
 export const hasBeanstalkd = spawnSync('beanstalkd', ['-v']).status === 0
 
 export async function startBeanstalkd (...flags: string[]): Promise<AsyncDisposable & { readonly port: number }> {
-  const port = await reservePort('127.0.0.1', 0)
+  const port = await freePort()
   const child = spawn('beanstalkd', ['-l', '127.0.0.1', '-p', String(port), ...flags], { stdio: 'ignore' })
   await until(async () => {
     const socket = net.connect(port, '127.0.0.1')

@@ -12,7 +12,7 @@ import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { FakeBroker } from './fake-broker.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import { until } from '../../until.ts'
-import { type AnyMessage, Broker, type BrokerOptions, freePort } from './peer-kit.ts'
+import { type AnyMessage, Broker, type BrokerOptions } from './peer-kit.ts'
 import { frameOf, hello, RawPeer } from './raw-peer.ts'
 
 // A busy machine is no failure.
@@ -144,7 +144,6 @@ t.test('a broker that stops lets nobody wait', async t => {
   await until(() => broker.got('join').length === 1)
   await broker.stop()
   await ended
-  t.type(await freePort(), 'number')
 })
 
 t.test('a join that is not understood is refused, and no controller sees it', async t => {

@@ -1,5 +1,4 @@
 /** Brokers that are links and nothing else, with real sockets on 127.0.0.1, and actors that write down what they are told. */
-import net from 'node:net'
 import type { Test } from 'tap'
 import { foreignJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
 import { peersCodecs } from '../../../src/replica/link-codec.ts'
@@ -19,6 +18,7 @@ import { ActorSystem } from '../../../src/runtime/actor-system.ts'
 import { Codecs } from '../../../src/runtime/codec.ts'
 import { createPlacement, Placement } from '../../../src/runtime/placement.ts'
 import type { Scheduler } from '../../../src/runtime/scheduler.ts'
+import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'
 import type { RuntimeEvent } from '../../../src/runtime/runtime-event.ts'
 
@@ -218,15 +218,4 @@ export async function openPair (t: Test, first: Partial<BrokerOptions> = {}, sec
   await until(() => a.said(/peer is up/).length > 0 && b.said(/peer is up/).length > 0)
   await until(() => [a, b].every(broker => broker.said(/link to a peer is open/).length >= broker.links.length + 1))
   return [a, b]
-}
-
-export async function freePort (): Promise<number> {
-  const server = net.createServer()
-  return await new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen({ host: '127.0.0.1', port: 0 }, () => {
-      const { port } = server.address() as net.AddressInfo
-      server.close(() => resolve(port))
-    })
-  })
 }

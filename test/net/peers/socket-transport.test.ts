@@ -4,6 +4,7 @@ import t, { type Test } from 'tap'
 import { lengthBytes } from '../../../src/net/peers/frames.ts'
 import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from '../../../src/net/peers/transport.ts'
+import { freePort } from '../../ports.ts'
 import { until } from '../../until.ts'
 
 // A busy machine is no failure.
@@ -120,11 +121,7 @@ t.test('reasons of an end', async t => {
   t.equal(far.end!.text, 'no more')
   const transport = new SocketTransport({ assemblyBytesMax: 1 << 20 })
   const refused = new Recorder()
-  const probe = net.createServer().listen({ host: '127.0.0.1', port: 0 })
-  await once(probe, 'listening')
-  const { port } = probe.address() as net.AddressInfo
-  probe.close()
-  await once(probe, 'close')
+  const port = await freePort()
   refused.connection = transport.connect({ host: '127.0.0.1', port }, refused)
   await until(() => refused.end !== undefined)
   t.match(refused.end, { text: 'ECONNREFUSED', refused: true, malformed: false })
