@@ -1,46 +1,96 @@
-/** The jobs that workers of this queue have, so that a stop can wait for them. */
+/** The work in flight of a queue, which a stop waits for: the jobs that its workers hold, and the running handlers. */
 import { systemClock } from '../base/clock.ts'
+import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
+import type { Outcome } from './storage.ts'
 
-const keyOf = (job: Job): string => `${job.id} ${job.token}`
+export interface Hold {
+  readonly job: Job
+  /** When the reservation ends, by the monotonic clock. */
+  deadlineMs: number
+  /** The handler of a task works on the job. The task watches the deadline, and ends the hold. */
+  hasHandler: boolean
+  /** The last outcome that the worker requested. It stays valid if the storage does not respond. */
+  outcome: Outcome | undefined
+}
+
+const cleanAtMin = 1000
 
 export class HeldJobs {
-  /** Until when, by the monotonic clock. */
-  readonly #deadlines = new Map<string, number>()
-  /** Workers that never finish their jobs leave them here: they go as soon as there are so many. */
-  #cleanAt = 1000
-  #whenNone: () => void = () => {}
+  /** By the job's id: a new reservation replaces an earlier one, which has expired. */
+  readonly #holds = new Map<number, Hold>()
+  /** A handler may go on after it has finished its job. */
+  #handlers = 0
+  /** Workers that never finish their jobs leave them here. Expired ones are removed at this size. */
+  #cleanAt = cleanAtMin
+  #whenIdle: PromiseWithResolvers<void> | undefined
 
-  hold (job: Job, deadlineMs: number): void {
-    this.#deadlines.set(keyOf(job), deadlineMs)
-    if (this.#deadlines.size < this.#cleanAt) return
-    this.#clean()
-    this.#cleanAt = Math.max(1000, 2 * this.#deadlines.size)
+  get isIdle (): boolean {
+    return this.#holds.size === 0 && this.#handlers === 0
   }
 
-  has (job: Job): boolean {
-    return this.#deadlines.has(keyOf(job))
+  /** Records that a job was reserved or touched just now. */
+  hold (job: Job): Hold {
+    const deadlineMs = systemClock.monotonicMs() + job.ttrMs
+    const hold = this.of(job) ?? { job, deadlineMs, hasHandler: false, outcome: undefined }
+    hold.deadlineMs = deadlineMs
+    this.#holds.set(job.id, hold)
+    if (this.#holds.size >= this.#cleanAt) {
+      this.#clean()
+      this.#cleanAt = Math.max(cleanAtMin, 2 * this.#holds.size)
+    }
+    return hold
+  }
+
+  of (job: Job): Hold | undefined {
+    const hold = this.#holds.get(job.id)
+    return hold?.job.token === job.token ? hold : undefined
+  }
+
+  byId (id: number): Hold | undefined {
+    return this.#holds.get(id)
+  }
+
+  all (): Hold[] {
+    return [...this.#holds.values()]
   }
 
   drop (job: Job): void {
-    this.#deadlines.delete(keyOf(job))
-    if (this.#deadlines.size === 0) this.#whenNone()
+    if (this.of(job) !== undefined) this.#holds.delete(job.id)
+    if (this.isIdle) this.#wake()
   }
 
-  /** Resolves when the last job is finished or its time is over, at the latest after `msMax`. */
-  async none (msMax: number): Promise<void> {
-    this.#clean()
-    if (this.#deadlines.size === 0) return
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#whenNone = resolve
-    const lastMs = this.#deadlines.values().reduce((last, deadline) => Math.max(last, deadline), 0) - systemClock.monotonicMs()
-    const timer = setTimeout(resolve, Math.min(lastMs, msMax))
-    await promise
-    clearTimeout(timer)
+  /** Must be followed by {@link endHandler}. */
+  beginHandler (job: Job): Hold {
+    this.#handlers++
+    const hold = this.hold(job)
+    hold.hasHandler = true
+    return hold
+  }
+
+  endHandler (job: Job): void {
+    this.#handlers--
+    this.drop(job)
+  }
+
+  /** Resolves when no handler runs, and every job is finished or has expired. */
+  async idle (): Promise<void> {
+    // A touch may have moved the last deadline by the time the timer fires.
+    for (this.#clean(); !this.isIdle; this.#clean()) {
+      const lastMs = this.all().reduce((last, hold) => hold.hasHandler ? last : Math.max(last, hold.deadlineMs), 0)
+      const cancel = lastMs === 0 ? undefined : startTimer(Math.ceil(lastMs - systemClock.monotonicMs()), () => this.#wake())
+      await (this.#whenIdle ??= Promise.withResolvers()).promise
+      cancel?.()
+    }
+  }
+
+  #wake (): void {
+    this.#whenIdle?.resolve()
+    this.#whenIdle = undefined
   }
 
   #clean (): void {
     const now = systemClock.monotonicMs()
-    for (const [key, deadline] of this.#deadlines) if (deadline <= now) this.#deadlines.delete(key)
+    for (const [id, hold] of this.#holds) if (!hold.hasHandler && hold.deadlineMs <= now) this.#holds.delete(id)
   }
 }

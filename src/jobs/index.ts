@@ -21,6 +21,6 @@ export { SQLiteStorage } from './sqlite-storage.ts'
 export type { SQLiteStorageOptions } from './sqlite-storage.ts'
 export type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
 export { Task } from './task.ts'
-export type { Serializer, TaskOptions } from './task.ts'
+export type { Serializer, TaskOptions, TaskRun } from './task.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

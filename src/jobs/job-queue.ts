@@ -1,13 +1,14 @@
 /** The queue that programs use: it checks what they give, lets workers wait, and leaves the jobs to a storage. */
-import { systemClock } from '../base/clock.ts'
-import { Admission } from '../client/admission.ts'
 import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
+import { Lifecycle } from '../client/lifecycle.ts'
 import { checkedCount, checkedDuration, checkedPriority, checkedTopic, checkedTopics, checkOptions, type JobToPut, newJob, type PutOptions } from './arguments.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from './job.ts'
 import { MemoryStorage } from './memory-storage.ts'
+import { giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
 import type { JobCounts, JobState, JobStorage, Outcome, SeenJob } from './storage.ts'
+import { StorageCalls } from './storage-calls.ts'
 import { WaitingWorkers } from './waiting-workers.ts'
 
 /** Options of `new JobQueue()`. */
@@ -30,21 +31,37 @@ export interface ReleaseOptions {
   readonly priority?: number | undefined
   /** The job is not given out again before this time has passed; none by default. */
   readonly delay?: Duration | undefined
+  /**
+   * Gives the attempt back, so that the release does not count as a failure. By default this holds for a job that the
+   * handler of a task releases, and after the timeout of a stop.
+   */
+  readonly postpone?: boolean | undefined
 }
 
-/** Options of `queue.stop`. */
+/** Options of `queue.stop` and `task.stop`. */
 export interface StopOptions {
-  /** How long workers may take to finish the jobs that they have; `'10s'` by default. */
+  /** How long workers may take to finish their jobs. The default is `'10s'` for a queue, and no limit for a task. */
   readonly timeout?: Duration | undefined
 }
+
+/** What a task needs of its queue besides the public methods. */
+export interface QueueAccess {
+  readonly held: HeldJobs
+  /** Aborted when the queue begins to stop. */
+  readonly draining: AbortSignal
+  readonly touch: (job: Job) => Promise<void>
+  readonly finish: (job: Job, outcome: Outcome) => Promise<void>
+}
+
+const accesses = new WeakMap<JobQueue, QueueAccess>()
+export const accessTo = (queue: JobQueue): QueueAccess => accesses.get(queue)!
 
 const putOptionNames = ['priority', 'delay', 'ttr', 'uniqueId'] as const satisfies ReadonlyArray<keyof PutOptions>
 const batchJobsMax = 10_000
 const reservedAtOnceMax = 1000
 const usualStopMs = 10_000
-/** For handlers that were told to end, and release their jobs. */
-const releaseMsMax = 1000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
+const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
 /** A storage holds one connection or file, which the end of any queue would close for the others. */
 const storagesInUse = new WeakSet<JobStorage>()
@@ -64,20 +81,28 @@ const storagesInUse = new WeakSet<JobStorage>()
  */
 export class JobQueue {
   readonly #storage: JobStorage
-  readonly #admission = new Admission()
+  readonly #calls = new StorageCalls()
   readonly #held = new HeldJobs()
   readonly #workers: WaitingWorkers
   readonly #cutting = new AbortController()
+  readonly #lifecycle = new Lifecycle({ drain: async () => await this.#drain(), release: async () => await this.#release() })
+  /** Set when the stop has ended its work in flight: the storage gets no further calls. */
+  #isClosed = false
   #started: Promise<void> | undefined
   #isStarted = false
-  #stopped: Promise<void> | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: JobQueueOptions = {}) {
     checkOptions(options, ['storage'])
     this.#storage = options.storage ?? new MemoryStorage()
     if (typeof this.#storage.claim !== 'function') throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
-    this.#workers = new WaitingWorkers(this.#storage, (job, deadlineMs) => this.#held.hold(job, deadlineMs))
+    this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#giveBack(job))
+    accesses.set(this, {
+      held: this.#held,
+      draining: this.#lifecycle.draining,
+      touch: async job => await this.touch(job),
+      finish: async (job, outcome) => await this.#finish(job, outcome)
+    })
   }
 
   /** Opens the storage. @returns the queue itself. @throws RingMQError  CLOSED: it was stopped; what the storage throws */
@@ -90,19 +115,21 @@ export class JobQueue {
       this.#started = undefined
       throw error
     }
-    this.#isStarted = true
     return this
   }
 
   /**
-   * Ends: no more jobs are put or given out, and calls of `reserve` that wait return undefined. Then it waits until workers have finished their
-   * jobs, and tells those that take too long to end. Jobs that are left come back after their TTR if the storage outlives the process.
+   * Reserves no more jobs: waiting calls of `reserve` return undefined. It waits until workers have finished their jobs
+   * and earlier calls have their responses; meanwhile workers can still put jobs. When the timeout is over, it aborts
+   * {@link cut}, gives the remaining jobs back at no cost, and fails the remaining calls with `CLOSED`.
+   *
+   * Of several timeouts the earliest applies. Inside a handler of one of the queue's tasks it only begins the stop.
    */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
-    const timeoutMs = checkedDuration('timeout', options.timeout, 0) ?? usualStopMs
-    this.#stopped ??= this.#stop(timeoutMs)
-    await this.#stopped
+    // The default of a later call, such as that of `await using`, must not shorten the stop.
+    const usualMs = this.#lifecycle.state === 'running' ? usualStopMs : Infinity
+    await untilStopped(this, this.#lifecycle.close(checkedDuration('timeout', options.timeout, 0) ?? usualMs))
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
@@ -114,7 +141,7 @@ export class JobQueue {
 
   /** Whether a job is still to be finished, as far as this queue knows: its time may be over. */
   holds (job: Job): boolean {
-    return this.#held.has(job)
+    return this.#held.of(job) !== undefined
   }
 
   /**
@@ -165,21 +192,23 @@ export class JobQueue {
   }
 
   /**
-   * Deletes a job: one that was reserved, or by its id one that nobody has.
+   * Deletes a job: one that was reserved, or by its id one that this queue holds or that is not reserved.
    *
    * @throws RingMQError  NOT_RESERVED: its TTR was over, so that another worker may have it; NOT_FOUND
    */
   async delete (job: Job | number): Promise<void> {
-    if (typeof job === 'number') await this.#moveWaiting(job, states, { to: 'deleted' })
-    else await this.#finish(job, { to: 'deleted' })
+    if (typeof job !== 'number') return await this.#finish(job, deleted)
+    const held = this.#held.byId(job)?.job
+    await this.#call(async () => {
+      if (held === undefined || !await this.#store(held, deleted)) await this.#moveWaiting(job, states, deleted)
+    })
   }
 
   /** Deletes up to 10,000 reserved jobs at once. @returns those that others may have by now, as their TTR was over: none, as a rule */
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
     if (!Array.isArray(jobs) || jobs.length > batchJobsMax) throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
     for (const job of jobs) checkJob(job)
-    const areDone = await this.#call(async () => await Promise.all(jobs.map(async job => await this.#storage.finish(job, job.token, { to: 'deleted' }))))
-    for (const job of jobs) this.#held.drop(job)
+    const areDone = await this.#call(async () => await Promise.all(jobs.map(async job => await this.#store(job, deleted))))
     return jobs.filter((_, index) => areDone[index] === false)
   }
 
@@ -191,9 +220,12 @@ export class JobQueue {
    * @example await queue.release(job, { delay: '1m' })
    */
   async release (job: Job, options: ReleaseOptions = {}): Promise<void> {
-    checkOptions(options, ['priority', 'delay'])
-    await this.#finish(job, { to: 'ready', priority: checkedPriority(options.priority), delayMs: checkedDuration('delay', options.delay, 0) ?? 0 })
-    this.#workers.wake()
+    checkOptions(options, ['priority', 'delay', 'postpone'])
+    checkJob(job)
+    const { postpone = this.cut.aborted || this.#held.of(job)?.hasHandler === true } = options
+    if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
+    const delayMs = checkedDuration('delay', options.delay, 0) ?? 0
+    await this.#finish(job, { to: 'ready', priority: checkedPriority(options.priority), delayMs, postpone })
   }
 
   /** Puts a reserved job aside until it is kicked. @throws RingMQError  NOT_RESERVED */
@@ -205,14 +237,15 @@ export class JobQueue {
   /** Gives a reserved job its whole TTR again. @throws RingMQError  NOT_RESERVED */
   async touch (job: Job): Promise<void> {
     checkJob(job)
-    const askedMs = systemClock.monotonicMs()
+    const before = this.#held.of(job)
     if (!await this.#call(async () => await this.#storage.extend(job, job.token))) throw this.#lost(job)
-    this.#held.hold(job, askedMs + job.ttrMs)
+    // The job may have been finished while this call waited.
+    if (this.#held.of(job) === before) this.#held.hold(job)
   }
 
   /** Makes one buried or delayed job ready, by its id. @throws RingMQError  NOT_FOUND */
   async kick (id: number): Promise<void> {
-    await this.#moveWaiting(id, ['buried', 'delayed'], { to: 'ready', delayMs: 0 })
+    await this.#call(async () => await this.#moveWaiting(id, ['buried', 'delayed'], { to: 'ready', delayMs: 0 }))
     this.#workers.wake()
   }
 
@@ -220,30 +253,32 @@ export class JobQueue {
   async kickBuried (topic: string, count: number): Promise<number> {
     checkedTopic(topic)
     checkedCount('count', count, batchJobsMax)
-    let kicked = 0
-    for (let more = -1; more !== 0 && kicked < count; kicked += more) more = await this.#kickSome(topic, count - kicked)
-    return kicked
+    return await this.#call(async () => {
+      let kicked = 0
+      for (let more = -1; more !== 0 && kicked < count; kicked += more) more = await this.#kickSome(topic, count - kicked)
+      return kicked
+    })
   }
 
   /** As many as the storage shows at once. */
   async #kickSome (topic: string, count: number): Promise<number> {
-    const kicked = await this.#call(async () => {
-      const jobs = await this.#storage.first(topic, 'buried', count)
-      return await Promise.all(jobs.map(async job => await this.#storage.finish(job, undefined, { to: 'ready', delayMs: 0 })))
-    })
+    const jobs = await this.#storage.first(topic, 'buried', count)
+    const kicked = await Promise.all(jobs.map(async job => await this.#storage.finish(job, undefined, { to: 'ready', delayMs: 0 })))
     this.#workers.wake()
     return kicked.filter(isKicked => isKicked).length
   }
 
   /** Returns a job without reserving it; undefined if there is none with this id. */
   async peek (id: number): Promise<SeenJob | undefined> {
+    return await this.#call(async () => await this.#find(id))
+  }
+
+  async #find (id: number): Promise<SeenJob | undefined> {
     checkedCount('id', id, Number.MAX_SAFE_INTEGER)
-    return await this.#call(async () => {
-      const job = await this.#storage.find(id)
-      if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
-      await this.#storage.sweep([job.topic])
-      return await this.#storage.find(id)
-    })
+    const job = await this.#storage.find(id)
+    if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
+    await this.#storage.sweep([job.topic])
+    return await this.#storage.find(id)
   }
 
   /**
@@ -283,7 +318,6 @@ export class JobQueue {
 
   async #put (jobs: readonly JobToPut[]): Promise<number[]> {
     const checked = jobs.map(newJob)
-    this.#checkOpen()
     const ids = await this.#call(async () => await this.#storage.put(checked), checked.reduce((sum, job) => sum + job.body.length, 0))
     this.#workers.wake()
     return ids
@@ -291,15 +325,32 @@ export class JobQueue {
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {
     checkJob(job)
-    const isDone = await this.#call(async () => await this.#storage.finish(job, job.token, outcome))
+    if (!await this.#tryFinish(job, outcome)) throw this.#lost(job)
+  }
+
+  async #tryFinish (job: Job, outcome: Outcome): Promise<boolean> {
+    return await this.#call(async () => await this.#store(job, outcome))
+  }
+
+  /** Ends a reservation in the storage. @returns false: it was over already */
+  async #store (job: Job, outcome: Outcome): Promise<boolean> {
+    const hold = this.#held.of(job)
+    if (hold !== undefined) hold.outcome = outcome
+    const isDone = await this.#storage.finish(job, job.token, outcome)
     this.#held.drop(job)
-    if (!isDone) throw this.#lost(job)
+    if (outcome.to === 'ready') this.#workers.wake()
+    return isDone
+  }
+
+  /** Returns a job that has no worker any more. If that fails, the job comes back after its TTR. */
+  #giveBack (job: Job, outcome = givenBack): void {
+    this.#tryFinish(job, outcome).catch(() => this.#held.drop(job))
   }
 
   async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
-    const job = await this.peek(id)
-    if (job?.state === 'reserved') throw new RingMQError('NOT_FOUND', `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`)
-    const isDone = job !== undefined && from.includes(job.state) && await this.#call(async () => await this.#storage.finish(job, undefined, outcome))
+    const job = await this.#find(id)
+    if (job?.state === 'reserved') throw new RingMQError('NOT_FOUND', `job ${id} is reserved: only its worker can finish it, with the job that reserve returned`)
+    const isDone = job !== undefined && from.includes(job.state) && await this.#storage.finish(job, undefined, outcome)
     if (!isDone) throw new RingMQError('NOT_FOUND', `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`)
   }
 
@@ -308,15 +359,10 @@ export class JobQueue {
     return new RingMQError('NOT_RESERVED', `job ${job.id} is no longer reserved: it was finished already, or its TTR of ${job.ttrMs} ms was over`)
   }
 
-  /** Calls that wait for the storage are counted, which bounds them and lets a stop wait for them. */
+  /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
   async #call<T> (ask: () => Promise<T>, bytes = 0): Promise<T> {
-    if (!this.#isStarted) throw new RingMQError('NOT_STARTED', 'the queue is not started: await queue.start() first')
-    this.#admission.enter(bytes)
-    try {
-      return await ask()
-    } finally {
-      this.#admission.leave(bytes)
-    }
+    if (this.#isClosed || this.#held.isIdle) this.#checkOpen()
+    return await this.#calls.run(ask, bytes)
   }
 
   async #open (): Promise<void> {
@@ -328,6 +374,9 @@ export class JobQueue {
       storagesInUse.delete(this.#storage)
       throw error
     }
+    this.#isStarted = true
+    // A stop has not waited for this.
+    if (this.#isClosed) await this.#closeStorage()
   }
 
   #checkOpen (): void {
@@ -336,18 +385,32 @@ export class JobQueue {
   }
 
   #checkNotStopped (): void {
-    if (this.#stopped !== undefined) throw new RingMQError('CLOSED', 'the queue was stopped')
+    if (this.#lifecycle.state !== 'running') throw new RingMQError('CLOSED', 'the queue was stopped')
   }
 
-  async #stop (timeoutMs: number): Promise<void> {
-    if (this.#started === undefined) return
-    await this.#started.catch(() => {})
-    if (!this.#isStarted) return
-    await this.#workers.endAll()
-    await this.#held.none(timeoutMs)
+  async #drain (): Promise<void> {
+    const ending = this.#workers.endAll()
+    await this.#started?.catch(() => {})
+    await ending
+    do await Promise.all([this.#held.idle(), this.#calls.idle()])
+    while (!this.#held.isIdle || !this.#calls.isIdle)
+  }
+
+  async #release (): Promise<void> {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue stops'))
-    await this.#held.none(Math.min(timeoutMs, releaseMsMax))
-    await this.#admission.close()
+    if (!this.#held.isIdle) {
+      await within(reactMsMax, this.#held.idle())
+      for (const { job, outcome } of this.#held.all()) this.#giveBack(job, outcome)
+    }
+    // A claim that is still in flight may bring jobs, which are given back, too.
+    await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))
+    this.#isClosed = true
+    for (const { job } of this.#held.all()) this.#held.drop(job)
+    this.#calls.abandon(new RingMQError('CLOSED', 'the queue has stopped without a response: the call may have had its effect'))
+    if (this.#isStarted) await within(giveBackMsMax, this.#closeStorage())
+  }
+
+  async #closeStorage (): Promise<void> {
     await this.#storage.close().finally(() => storagesInUse.delete(this.#storage))
   }
 }

@@ -3,7 +3,7 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import { RingMQError } from '../client/error.ts'
 import { checkedBytes, checkOptions } from './arguments.ts'
 import { Heap, isBefore } from '../base/heap.ts'
-import { type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
+import { isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
 
 /** Options of `new MemoryStorage()`. */
 export interface MemoryStorageOptions {
@@ -22,6 +22,7 @@ interface Row {
   readonly uniqueId: string | undefined
   priority: number
   attempts: number
+  crashes: number
   /** Of the reservation; undefined in every other state. */
   token: string | undefined
   state: JobState
@@ -69,7 +70,7 @@ export class MemoryStorage implements JobStorage {
       const topic = this.#topic(name)
       const known = uniqueId === undefined ? undefined : topic.byUniqueId.get(uniqueId)
       if (known !== undefined) return known.id
-      const row: Row = { id: ++this.#lastId, topic, body: Buffer.from(body), ttrMs, uniqueId, priority, attempts: 0, token: undefined, state: 'ready', rank: 0, place: 0 }
+      const row: Row = { id: ++this.#lastId, topic, body: Buffer.from(body), ttrMs, uniqueId, priority, attempts: 0, crashes: 0, token: undefined, state: 'ready', rank: 0, place: 0 }
       this.#rows.set(row.id, row)
       this.#bytes += bytesOf(row)
       if (uniqueId !== undefined) topic.byUniqueId.set(uniqueId, row)
@@ -106,7 +107,8 @@ export class MemoryStorage implements JobStorage {
       return true
     }
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-    if (row.state === 'buried') row.attempts = 0
+    if (row.state === 'buried') row.attempts = row.crashes = 0
+    if (isPostponed(token, outcome)) row.attempts--
     this.#leave(row)
     row.priority = outcome.priority ?? row.priority
     this.#enter(row, delayMs > 0 ? 'delayed' : outcome.to, delayMs)
@@ -128,7 +130,10 @@ export class MemoryStorage implements JobStorage {
     })
     let left = sweepJobsMax
     for (const heap of heaps) {
-      for (let { first } = heap; first !== undefined && first.rank <= now && left > 0; { first } = heap, left--) this.#move(first, 'ready')
+      for (let { first } = heap; first !== undefined && first.rank <= now && left > 0; { first } = heap, left--) {
+        if (first.state === 'reserved') first.crashes++
+        this.#move(first, 'ready')
+      }
     }
     return Math.max(0, heaps.reduce((next, { first }) => Math.min(next, first?.rank ?? Infinity), Infinity) - now)
   }
@@ -183,5 +188,5 @@ export class MemoryStorage implements JobStorage {
 
 const bytesOf = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number => rowBytes + body.length + (uniqueId === undefined ? 0 : uniqueIdBytes + uniqueId.length)
 
-const stored = ({ id, topic, body, priority, ttrMs, attempts }: Row): StoredJob =>
-  ({ id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts })
+const stored = ({ id, topic, body, priority, ttrMs, attempts, crashes }: Row): StoredJob =>
+  ({ id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes })

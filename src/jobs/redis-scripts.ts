@@ -25,7 +25,10 @@ local now = time[1] * 1000 + math.floor(time[2] / 1000)
 
 local function load (id)
   local packed = redis.call('HGET', keys.jobs, id)
-  return packed and cmsgpack.unpack(packed)
+  local job = packed and cmsgpack.unpack(packed)
+  -- Older versions of this library keep the field without knowing it, also when they kick the job.
+  if job then job.crashes = math.min(job.crashes or 0, job.attempts) end
+  return job
 end
 
 -- The only place that changes a job's state.
@@ -72,19 +75,19 @@ end
 return ids
 `, ''),
 
-  /** Count, token. Returns for each job: id, priority, TTR, attempts, body. */
+  /** Count, token. Returns for each job: id, priority, TTR, attempts, crashes, body. */
   claim: script(`
 local found = {}
 for _, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
   local job = load(id)
   job.attempts = job.attempts + 1
   move(id, job, 'reserved', job.ttr, ARGV[2])
-  for _, value in ipairs({ id, job.priority, job.ttr, job.attempts, redis.call('HGET', keys.bodies, id) }) do found[#found + 1] = value end
+  for _, value in ipairs({ id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id) }) do found[#found + 1] = value end
 end
 return found
 `),
 
-  /** Id, token or nothing, what becomes of it, delay, priority or nothing. Returns 1 if it is done. */
+  /** Id, token or nothing, what becomes of it, delay, priority or nothing, attempts to give back. Returns 1 if it is done. */
   finish: script(`
 local id, token, state, delay, priority = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5]
 local job = load(id)
@@ -97,7 +100,8 @@ if state == 'deleted' then
   if redis.call('EXISTS', keys.jobs) == 0 then redis.call('DEL', keys.clock, keys.unique) end
   return 1
 end
-if job.state == 'buried' then job.attempts = 0 end
+if job.state == 'buried' then job.attempts, job.crashes = 0, 0 end
+job.attempts = job.attempts - ARGV[6]
 if priority ~= '' then job.priority = tonumber(priority) end
 move(id, job, delay > 0 and 'delayed' or state, delay)
 return 1
@@ -124,7 +128,9 @@ end
 local left, next = ${sweepJobsMax}, -1
 for _, key in ipairs(timed) do
   for _, id in ipairs(redis.call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, left)) do
-    move(id, load(id), 'ready')
+    local job = load(id)
+    if job.state == 'reserved' then job.crashes = job.crashes + 1 end
+    move(id, job, 'ready')
     left = left - 1
   end
   local first = redis.call('ZRANGE', key, 0, 0, 'WITHSCORES')[2]
@@ -136,7 +142,7 @@ end
 return next
 `),
 
-  /** Ids. Returns for each job that is there: id, priority, TTR, attempts, body, state, milliseconds left. */
+  /** Ids. Returns for each job that is there: id, priority, TTR, attempts, crashes, body, state, milliseconds left. */
   see: script(`
 local found = {}
 for _, id in ipairs(ARGV) do
@@ -144,7 +150,7 @@ for _, id in ipairs(ARGV) do
   if job then
     local isTimed = job.state == 'delayed' or job.state == 'reserved'
     local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
-    for _, value in ipairs({ id, job.priority, job.ttr, job.attempts, redis.call('HGET', keys.bodies, id), job.state, left }) do found[#found + 1] = value end
+    for _, value in ipairs({ id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), job.state, left }) do found[#found + 1] = value end
   end
 end
 return found

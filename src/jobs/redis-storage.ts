@@ -2,7 +2,10 @@
 import { invalidArgument, RingMQError } from '../client/error.ts'
 import { checkOptions } from './arguments.ts'
 import { keyNames, scripts } from './redis-scripts.ts'
-import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
+import {
+  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
+  type StoredJob
+} from './storage.ts'
 
 /** Options of `new RedisStorage()`. */
 export interface RedisStorageOptions {
@@ -123,7 +126,8 @@ export class RedisStorage implements JobStorage {
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
     const priority = outcome.to === 'deleted' ? undefined : outcome.priority
-    return await this.#run('finish', topic, [textOf(id), token ?? '', outcome.to, delayMs, priority ?? '']) === 1
+    const words = [textOf(id), token ?? '', outcome.to, delayMs, priority ?? '', Number(isPostponed(token, outcome))]
+    return await this.#run('finish', topic, words) === 1
   }
 
   async extend ({ id, topic }: JobKey, token: string): Promise<boolean> {
@@ -180,7 +184,7 @@ export class RedisStorage implements JobStorage {
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
-    return rows(await this.#run('claim', topic, [count, token]), 5).map(row => stored(topic, row))
+    return rows(await this.#run('claim', topic, [count, token]), 6).map(row => stored(topic, row))
   }
 
   /** How many of the next jobs each topic has. */
@@ -195,7 +199,7 @@ export class RedisStorage implements JobStorage {
 
   async #see (topic: string, ids: readonly string[]): Promise<SeenJob[]> {
     if (ids.length === 0) return []
-    return rows(await this.#run('see', topic, ids), 7).map(row => ({ ...stored(topic, row), state: String(row[5]) as JobState, remainingMs: Number(row[6]) }))
+    return rows(await this.#run('see', topic, ids), 8).map(row => ({ ...stored(topic, row), state: String(row[6]) as JobState, remainingMs: Number(row[7]) }))
   }
 
   async #run (name: keyof typeof scripts, topic: string, words: readonly Argument[]): Promise<unknown> {
@@ -236,5 +240,5 @@ const textOf = (id: number): string => String(id).padStart(16, '0')
 const rows = (values: unknown, width: number): unknown[][] =>
   Array.from({ length: (values as unknown[]).length / width }, (_, index) => (values as unknown[]).slice(index * width, (index + 1) * width))
 
-const stored = (topic: string, [id, priority, ttrMs, attempts, body]: readonly unknown[]): StoredJob =>
-  ({ id: Number(id), topic, body: body as Buffer, priority: Number(priority), ttrMs: Number(ttrMs), attempts: Number(attempts) })
+const stored = (topic: string, [id, priority, ttrMs, attempts, crashes, body]: readonly unknown[]): StoredJob =>
+  ({ id: Number(id), topic, body: body as Buffer, priority: Number(priority), ttrMs: Number(ttrMs), attempts: Number(attempts), crashes: Number(crashes) })

@@ -1,72 +1,135 @@
-/** Keeps a job reserved while its handler runs: it touches the job at half of its TTR, and tells the handler when the job is lost. */
+/** Keeps a job reserved for a task, tells the handler when it must end, and stores the job's outcome. */
+import { type BackOff, backOffMs } from '../base/back-off.ts'
+import { cryptoChance } from '../base/prng.ts'
 import { RingMQError } from '../client/error.ts'
+import { sleep, startTimer } from '../client/timers.ts'
+import type { Hold } from './held-jobs.ts'
 import type { Job } from './job.ts'
-import type { JobQueue } from './job-queue.ts'
+import type { QueueAccess } from './job-queue.ts'
+import { reactMsMax } from './stopping.ts'
+import type { Outcome } from './storage.ts'
 
-const timerMsMax = 2 ** 31 - 1
+/** A third, so that there is time to try again when a touch gets no response. */
+const touchFraction = 1 / 3
+const nothing = (): void => {}
 
 export class Reservation {
-  /** Rejects when others may get the job: whoever still works for it does so in vain. */
-  readonly over: Promise<never>
+  readonly job: Job
+  readonly #queue: QueueAccess
+  readonly #hold: Hold
+  readonly #backOff: BackOff
   readonly #aborting = new AbortController()
-  readonly #queue: JobQueue
-  readonly #job: Job
-  readonly #touching: NodeJS.Timeout
-  readonly #ending: NodeJS.Timeout
-  readonly #deadline: NodeJS.Timeout
-  readonly #lose: (reason: unknown) => void
+  readonly #abandoned = Promise.withResolvers<never>()
+  #cancelTouch = nothing
+  #cancelDeadline = nothing
+  #cancelTimeout = nothing
   #isOver = false
-  readonly #cut = (): void => {
-    const { reason } = this.#queue.cut
-    this.#end(reason)
-    // A queue that has stopped cannot finish the job any more. To wait for its TTR would only keep the process alive.
-    const lose = (): void => this.#lose(reason)
-    this.#queue.stop().then(lose, lose)
-  }
+  #isCut = false
 
-  /** @param runMsMax  after so long the handler is told to end, and the job is no longer touched */
-  constructor (queue: JobQueue, job: Job, runMsMax: number) {
-    const { promise, reject } = Promise.withResolvers<never>()
-    this.over = promise
-    // It may happen when the handler is done, and nobody listens any more.
-    promise.catch(() => {})
-    this.#lose = reason => {
-      this.#isOver = true
-      this.#end(reason)
-      reject(reason)
-    }
+  /** Must be followed by {@link close}. */
+  constructor (queue: QueueAccess, job: Job) {
+    this.job = job
     this.#queue = queue
-    this.#job = job
-    this.#touching = setInterval(async () => await this.#touch(), Math.min(job.ttrMs / 2, timerMsMax))
-    this.#ending = setTimeout(() => this.#end(new RingMQError('TIMEOUT', `the handler of job ${job.id} took longer than ${runMsMax} ms`)), Math.min(runMsMax, timerMsMax))
-    this.#deadline = setTimeout(() => this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${job.id} is over`)), Math.min(job.ttrMs, timerMsMax))
-    queue.cut.addEventListener('abort', this.#cut)
-    if (queue.cut.aborted) this.#cut()
+    this.#hold = queue.held.beginHandler(job)
+    const msMax = Math.min(job.ttrMs / 10, 2000)
+    this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
+    // The job may be lost while no handler runs.
+    this.#abandoned.promise.catch(nothing)
+    this.#renew()
   }
 
-  get isOver (): boolean { return this.#isOver }
-  /** Aborted when the handler should end: its time is over, the job is lost, or the queue stops. */
+  /** Aborted when the handler should end: its time is over, the job is lost, or the timeout of a stop is over. */
   get signal (): AbortSignal { return this.#aborting.signal }
 
+  /** Whether a stop has ended the handler, which then is not to blame for what it throws. */
+  get isCut (): boolean { return this.#isCut }
+
+  /**
+   * Runs the handler. It rejects without waiting for the handler when others may get the job.
+   *
+   * @param msMax  after so long the handler is told to end, and the job is no longer touched
+   */
+  async run (handler: () => unknown, msMax: number): Promise<void> {
+    this.#cancelTimeout = startTimer(msMax, () => {
+      this.#end(new RingMQError('TIMEOUT', `the handler of job ${this.job.id} took longer than ${msMax} ms`))
+    })
+    await Promise.race([handler(), this.#abandoned.promise])
+  }
+
+  /** Tells the handler to end because the timeout of a stop is over, and abandons it if it does not. */
+  cut (reason: unknown): void {
+    if (this.#isCut) return
+    this.#isCut = true
+    this.#cancelTimeout()
+    this.#cancelTimeout = startTimer(reactMsMax, () => this.#abandoned.reject(reason))
+    this.#end(reason)
+  }
+
+  /**
+   * Stores the outcome, unless the handler has chosen another one. During an outage it tries again for as long as the
+   * job is reserved, because a job that stays behind is done a second time.
+   *
+   * @throws RingMQError  NOT_RESERVED; what the storage throws
+   */
+  async finish (outcome: Outcome): Promise<void> {
+    for (let failures = 1; !this.#isOver && !this.#isFinished; failures++) {
+      const earlier = this.#hold.outcome
+      try {
+        await this.#queue.finish(this.job, earlier ?? outcome)
+      } catch (error) {
+        const { code, canRetry } = error as RingMQError
+        // The earlier request has probably had its effect. A queue that has closed has given the job back.
+        if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
+        if (!canRetry || this.#isCut) throw error
+        await sleep(backOffMs(this.#backOff, failures, cryptoChance))
+        if (this.#isOver) throw error
+      }
+    }
+  }
+
   close (): void {
-    clearInterval(this.#touching)
-    clearTimeout(this.#ending)
-    clearTimeout(this.#deadline)
-    this.#queue.cut.removeEventListener('abort', this.#cut)
+    this.#isOver = true
+    this.#cancelTouch()
+    this.#cancelDeadline()
+    this.#cancelTimeout()
+    this.#queue.held.endHandler(this.job)
+  }
+
+  get #isFinished (): boolean {
+    return this.#hold.outcome !== undefined && this.#queue.held.of(this.job) === undefined
+  }
+
+  #renew (): void {
+    const { id, ttrMs } = this.job
+    this.#cancelDeadline()
+    this.#cancelDeadline = startTimer(ttrMs, () => this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} is over`)))
+    this.#touchIn(ttrMs * touchFraction, 0)
+  }
+
+  #touchIn (ms: number, failures: number): void {
+    if (!this.signal.aborted) this.#cancelTouch = startTimer(ms, async () => await this.#touch(failures))
+  }
+
+  async #touch (failures: number): Promise<void> {
+    try {
+      // A handler that has finished its job by itself may go on until its timeout.
+      if (!this.#isFinished) await this.#queue.touch(this.job)
+      if (!this.#isOver) this.#renew()
+    } catch (error) {
+      if (this.#isOver) return
+      if ((error as RingMQError).code === 'NOT_RESERVED' && this.#hold.outcome === undefined) this.#lose(error)
+      else this.#touchIn(backOffMs(this.#backOff, failures + 1, cryptoChance), failures + 1)
+    }
   }
 
   #end (reason: unknown): void {
-    clearInterval(this.#touching)
+    this.#cancelTouch()
     this.#aborting.abort(reason)
   }
 
-  async #touch (): Promise<void> {
-    try {
-      await this.#queue.touch(this.#job)
-      this.#deadline.refresh()
-    } catch (error) {
-      // A storage that cannot answer now may do so the next time, and until then the job is still reserved.
-      if ((error as RingMQError).code === 'NOT_RESERVED') this.#lose(error)
-    }
+  #lose (reason: unknown): void {
+    this.#isOver = true
+    this.#end(reason)
+    this.#abandoned.reject(reason)
   }
 }

@@ -5,11 +5,15 @@
  * index gives claims, peeks and kicks their order. Bodies are apart, as each change of a job would write them again.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
+import { cryptoChance } from '../base/prng.ts'
+import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
-import { checkedBytes, checkOptions } from './arguments.ts'
-import { type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
+import { sleep } from '../client/timers.ts'
+import { checkedBytes, checkedTimeout, checkOptions } from './arguments.ts'
+import { prepareTables, type Tables } from './sqlite-schema.ts'
+import { isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
@@ -19,38 +23,16 @@ export interface SQLiteStorageOptions {
   readonly flush?: 'always' | 'os' | undefined
   /** How much of the file jobs may take; 16 GiB by default. More jobs are refused with `QUEUE_FULL`, while all other calls go on. */
   readonly bytesMax?: number | undefined
+  /** How long a call waits while another process writes, before it fails with `UNAVAILABLE`; `'10s'` by default. */
+  readonly timeout?: Duration | undefined
   /** For tests that move the time; the machine's clock by default. */
   readonly clock?: Clock | undefined
 }
 
 const usualBytesMax = 16 * 1024 ** 3
-const version = 1
-const schema = `
-  CREATE TABLE jobs (
-    id INTEGER PRIMARY KEY AUTOINCREMENT,
-    topic TEXT NOT NULL,
-    state TEXT NOT NULL,
-    rank INTEGER NOT NULL,
-    priority INTEGER NOT NULL,
-    attempts INTEGER NOT NULL DEFAULT 0,
-    ttr_ms INTEGER NOT NULL,
-    wait_ms INTEGER NOT NULL, -- how long the present delay or reservation is in all
-    token TEXT
-  ) STRICT;
-  CREATE INDEX jobs_in_order ON jobs (topic, state, rank, id);
-  CREATE INDEX jobs_by_deadline ON jobs (rank) WHERE state IN ('delayed', 'reserved');
-  CREATE TABLE bodies (id INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;
-  PRAGMA user_version = ${version};
-`
-/** Added later. Earlier versions of this library do not mind, so that they can use the file beside this one. */
-const uniqueIds = `
-  ALTER TABLE jobs ADD COLUMN unique_id TEXT;
-  CREATE UNIQUE INDEX jobs_by_unique_id ON jobs (topic, unique_id) WHERE unique_id IS NOT NULL;
-`
 const hasDeadline = "state IN ('delayed', 'reserved')"
 /** Another process writes: this one waits without blocking its event loop. */
-const busyMsMax = 10_000
-const busyPauseMsMax = 20
+const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
 
 interface Row {
   readonly id: number
@@ -59,6 +41,7 @@ interface Row {
   readonly rank: number
   readonly priority: number
   readonly attempts: number
+  readonly crashes: number
   readonly ttr_ms: number
 }
 
@@ -74,9 +57,11 @@ export class SQLiteStorage implements JobStorage {
   readonly #path: string
   readonly #flush: 'always' | 'os'
   readonly #bytesMax: number
+  readonly #timeoutMs: number
   readonly #clock: Clock
   readonly #statements = new Map<string, StatementSync>()
   #database: DatabaseSync | undefined
+  #tables: Tables = { jobs: '', bodies: '' }
   #calls: Call[] = []
   #isPlanned = false
   /** The latest time that was seen. A smaller one means that the clock was put back, which may have happened before the start, too. */
@@ -84,13 +69,14 @@ export class SQLiteStorage implements JobStorage {
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
-    checkOptions(options, ['path', 'flush', 'bytesMax', 'clock'])
+    checkOptions(options, ['path', 'flush', 'bytesMax', 'timeout', 'clock'])
     const { path, flush = 'always', bytesMax = usualBytesMax, clock = systemClock } = options ?? {}
     if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
     this.#path = path
     this.#flush = flush
     this.#bytesMax = checkedBytes(bytesMax)
+    this.#timeoutMs = checkedTimeout(options.timeout)
     this.#clock = clock
   }
 
@@ -99,19 +85,12 @@ export class SQLiteStorage implements JobStorage {
     const { DatabaseSync } = await import('node:sqlite')
     try {
       const database = this.#database = new DatabaseSync(this.#path)
-      await patiently(() => database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${this.#flush === 'always' ? 'FULL' : 'NORMAL'}`))
+      await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${this.#flush === 'always' ? 'FULL' : 'NORMAL'}`)
+      this.#tables = await this.#transact(() => prepareTables(database, this.#path))
     } catch (error) {
+      await this.close()
       throw failure(error, this.#path)
     }
-    const found = await this.#transact(() => {
-      const { user_version: found } = this.#statement('PRAGMA user_version').get() as { user_version: number }
-      if (found === 0) this.#database!.exec(schema)
-      if (found <= version && this.#statement("SELECT 1 FROM pragma_table_info('jobs') WHERE name = 'unique_id'").get() === undefined) this.#database!.exec(uniqueIds)
-      return found
-    })
-    if (found <= version) return
-    await this.close()
-    throw new RingMQError('STORAGE_FAILED', `${this.#path} was written by a newer version of this library`)
   }
 
   async close (): Promise<void> {
@@ -126,12 +105,12 @@ export class SQLiteStorage implements JobStorage {
       if (this.#usedBytes() > this.#bytesMax) throw new RingMQError('QUEUE_FULL', `the jobs in ${this.#path} have reached their limit of ${this.#bytesMax} bytes`, { canRetry: true })
       const now = this.#now()
       return jobs.map(({ topic, body, priority, delayMs, ttrMs, uniqueId = null }) => {
-        const known = uniqueId === null ? undefined : this.#statement('SELECT id FROM jobs WHERE topic = ? AND unique_id = ?').get(topic, uniqueId)
+        const known = uniqueId === null ? undefined : this.#statement('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?').get(topic, uniqueId)
         if (known !== undefined) return known['id'] as number
         const place = delayMs > 0 ? ['delayed', now + delayMs] as const : ['ready', priority] as const
-        const { lastInsertRowid: id } = this.#statement('INSERT INTO jobs (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)')
+        const { lastInsertRowid: id } = this.#statement('INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)')
           .run(topic, ...place, priority, ttrMs, delayMs, uniqueId)
-        this.#statement('INSERT INTO bodies (id, body) VALUES (?, ?)').run(id, body)
+        this.#statement('INSERT INTO {bodies} (id, body) VALUES (?, ?)').run(id, body)
         return Number(id)
       })
     })
@@ -143,7 +122,9 @@ export class SQLiteStorage implements JobStorage {
       const first = topics.flatMap(topic => this.#first(topic, 'ready', count))
       if (topics.length > 1) first.sort((a, b) => a.rank - b.rank || a.id - b.id)
       return first.slice(0, count).map(({ id }) => this.#stored(this.#statement(`
-        UPDATE jobs SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ? WHERE id = ? RETURNING *
+        UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
+          crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
+        WHERE id = ? RETURNING *
       `).get(now, token, id) as unknown as Row))
     })
   }
@@ -154,25 +135,26 @@ export class SQLiteStorage implements JobStorage {
       const isHeld = token === undefined ? "state <> 'reserved'" : "state = 'reserved' AND token = ? AND rank > ?"
       const holder = token === undefined ? [] : [token, now]
       if (outcome.to === 'deleted') {
-        const isDone = this.#statement(`DELETE FROM jobs WHERE id = ? AND ${isHeld}`).run(id, ...holder).changes === 1
-        if (isDone) this.#statement('DELETE FROM bodies WHERE id = ?').run(id)
+        const isDone = this.#statement(`DELETE FROM {jobs} WHERE id = ? AND ${isHeld}`).run(id, ...holder).changes === 1
+        if (isDone) this.#statement('DELETE FROM {bodies} WHERE id = ?').run(id)
         return isDone
       }
       const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
       const priority = outcome.priority ?? null
       const [state, rank, ...ranks] = outcome.to === 'buried' ? ['buried', '0'] : delayMs > 0 ? ['delayed', '?', now + delayMs] : ['ready', 'coalesce(?, priority)', priority]
       return this.#statement(`
-        UPDATE jobs SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?, token = NULL,
-          attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts END
+        UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?, token = NULL,
+          attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
+          crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END
         WHERE id = ? AND ${isHeld}
-      `).run(...ranks, priority, delayMs, id, ...holder).changes === 1
+      `).run(...ranks, priority, delayMs, Number(isPostponed(token, outcome)), id, ...holder).changes === 1
     })
   }
 
   async extend ({ id }: JobKey, token: string): Promise<boolean> {
     return await this.#transact(() => {
       const now = this.#now()
-      return this.#statement("UPDATE jobs SET rank = ? + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?").run(now, id, token, now).changes === 1
+      return this.#statement("UPDATE {jobs} SET rank = ? + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?").run(now, id, token, now).changes === 1
     })
   }
 
@@ -180,17 +162,17 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => {
       const now = this.#now()
       this.#statement(`
-        UPDATE jobs SET state = 'ready', rank = priority, token = NULL
-        WHERE id IN (SELECT id FROM jobs WHERE ${hasDeadline} AND rank <= ? ORDER BY rank LIMIT ${sweepJobsMax})
+        UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved')
+        WHERE id IN (SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank LIMIT ${sweepJobsMax})
       `).run(now)
-      const { next } = this.#statement(`SELECT min(rank) AS next FROM jobs WHERE ${hasDeadline}`).get() as { next: number | null }
+      const { next } = this.#statement(`SELECT min(rank) AS next FROM {jobs} WHERE ${hasDeadline}`).get() as { next: number | null }
       return next === null ? Infinity : Math.max(0, next - now)
     })
   }
 
   async find (id: number): Promise<SeenJob | undefined> {
     return await this.#transact(() => {
-      const row = this.#statement('SELECT * FROM jobs WHERE id = ?').get(id) as unknown as Row | undefined
+      const row = this.#statement('SELECT * FROM {jobs} WHERE id = ?').get(id) as unknown as Row | undefined
       return row === undefined ? undefined : this.#seen(row)
     })
   }
@@ -203,7 +185,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => {
       const counts = new Map<string, Record<JobState, number>>()
       const where = topic === undefined ? '' : 'WHERE topic = ?'
-      const rows = this.#statement(`SELECT topic, state, count(*) AS count FROM jobs ${where} GROUP BY topic, state`).all(...topic === undefined ? [] : [topic])
+      const rows = this.#statement(`SELECT topic, state, count(*) AS count FROM {jobs} ${where} GROUP BY topic, state`).all(...topic === undefined ? [] : [topic])
       for (const row of rows) {
         const { topic, state, count } = row as { topic: string, state: JobState, count: number }
         if (!counts.has(topic)) counts.set(topic, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
@@ -219,12 +201,13 @@ export class SQLiteStorage implements JobStorage {
   }
 
   #first (topic: string, state: JobState, count: number): Row[] {
-    return this.#statement('SELECT * FROM jobs WHERE topic = ? AND state = ? ORDER BY rank, id LIMIT ?').all(topic, state, count) as unknown as Row[]
+    return this.#statement('SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id LIMIT ?').all(topic, state, count) as unknown as Row[]
   }
 
-  #stored ({ id, topic, priority, ttr_ms: ttrMs, attempts }: Row): StoredJob {
-    const { body } = this.#statement('SELECT body FROM bodies WHERE id = ?').get(id) as { body: Uint8Array }
-    return { id, topic, body: Buffer.from(body.buffer, body.byteOffset, body.byteLength), priority, ttrMs, attempts }
+  #stored ({ id, topic, priority, ttr_ms: ttrMs, attempts, crashes }: Row): StoredJob {
+    const { body } = this.#statement('SELECT body FROM {bodies} WHERE id = ?').get(id) as { body: Uint8Array }
+    const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength)
+    return { id, topic, body: bytes, priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
   }
 
   #seen (row: Row): SeenJob {
@@ -235,14 +218,18 @@ export class SQLiteStorage implements JobStorage {
   /** Within a transaction. If the clock was put back, nothing waits longer than its delay or its TTR from now on. */
   #now (): number {
     const now = this.#clock.wallMs()
-    if (now < this.#latestMs) this.#statement(`UPDATE jobs SET rank = ? + wait_ms WHERE ${hasDeadline} AND rank > ? + wait_ms`).run(now, now)
+    if (now < this.#latestMs) this.#statement(`UPDATE {jobs} SET rank = ? + wait_ms WHERE ${hasDeadline} AND rank > ? + wait_ms`).run(now, now)
     this.#latestMs = now
     return now
   }
 
+  /** In `sql`, the tables are named `{jobs}` and `{bodies}`. */
   #statement (sql: string): StatementSync {
     let statement = this.#statements.get(sql)
-    if (statement === undefined) this.#statements.set(sql, statement = this.#database!.prepare(sql))
+    if (statement === undefined) {
+      statement = this.#database!.prepare(sql.replace(/\{(jobs|bodies)\}/g, (_, table: keyof Tables) => this.#tables[table]))
+      this.#statements.set(sql, statement)
+    }
     return statement
   }
 
@@ -258,21 +245,50 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async #commit (): Promise<void> {
-    const problem: unknown = await patiently(() => this.#database!.exec('BEGIN IMMEDIATE')).then(() => undefined, error => error)
-    // From here on nothing waits, so that no call can come in between.
+    const problem: unknown = await this.#whenFree('BEGIN IMMEDIATE').then(() => undefined, error => error)
     const calls = this.#calls
     this.#calls = []
-    this.#isPlanned = false
     try {
       if (problem !== undefined) throw problem
+      await this.#runTogether(calls)
+    } catch (error) {
+      for (const { reject } of calls) reject(failure(error, this.#path))
+    }
+    this.#isPlanned = this.#calls.length > 0
+    if (this.#isPlanned) setImmediate(async () => await this.#commit())
+  }
+
+  /** Runs calls in the transaction that has begun. One that fails, such as a put on a full disk, fails alone. */
+  async #runTogether (calls: readonly Call[]): Promise<void> {
+    try {
       const answers = calls.map(answerOf)
       this.#database!.exec('COMMIT')
       for (const answer of answers) answer()
     } catch (error) {
       // SQLite ends some transactions by itself, as when the disk is full.
-      if (this.#database!.isTransaction) this.#database!.exec('ROLLBACK')
+      if (this.#database?.isTransaction === true) this.#database.exec('ROLLBACK')
       this.#latestMs = Infinity
-      for (const { reject } of calls) reject(failure(error, this.#path))
+      // After other errors, such as a failed sync, the commit may still take effect.
+      if (!isRefusal(error)) throw error
+      if (calls.length === 1) return calls[0]!.reject(failure(error, this.#path))
+      for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {
+        await this.#whenFree('BEGIN IMMEDIATE')
+        await this.#runTogether(half)
+      }
+    }
+  }
+
+  /** Runs a statement, and tries again while another process writes. */
+  async #whenFree (sql: string): Promise<void> {
+    const endMs = systemClock.monotonicMs() + this.#timeoutMs
+    for (let failures = 1; ; failures++) {
+      if (this.#database === undefined) throw new RingMQError('CLOSED', `${this.#path} is closed`)
+      try {
+        return this.#database.exec(sql)
+      } catch (error) {
+        if (codeOf(error) !== sqliteBusy || systemClock.monotonicMs() > endMs) throw error
+      }
+      await sleep(backOffMs(busyBackOff, failures, cryptoChance))
     }
   }
 }
@@ -288,25 +304,16 @@ function answerOf ({ run, resolve, reject }: Call): () => void {
   }
 }
 
-/** Runs it again while another process writes. @throws after ten seconds */
-async function patiently (run: () => void): Promise<void> {
-  const end = systemClock.monotonicMs() + busyMsMax
-  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, busyPauseMsMax)) {
-    try {
-      return run()
-    } catch (error) {
-      if (codeOf(error) !== sqliteBusy || systemClock.monotonicMs() > end) throw error
-      await sleep(pauseMs)
-    }
-  }
-}
-
 const sqliteBusy = 5
 const sqliteFull = 13
+const sqliteTooBig = 18
+const sqliteConstraint = 19
 /** The upper bits tell details. */
 const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) & 0xff
+const isRefusal = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
 
 function failure (error: unknown, path: string): RingMQError {
+  if (error instanceof RingMQError) return error
   const [code, canRetry] = codeOf(error) === sqliteBusy ? ['UNAVAILABLE', true] as const : codeOf(error) === sqliteFull ? ['QUEUE_FULL', true] as const : ['STORAGE_FAILED', false] as const
   return new RingMQError(code, `${path}: ${error instanceof Error ? error.message : String(error)}`, { canRetry, cause: error })
 }

@@ -99,7 +99,7 @@ export interface JobStorage {
    * @throws RingMQError  it cannot be used
    */
   open (): Promise<void>
-  /** Ends it, after the last call was answered. */
+  /** Ends it promptly. Calls are still in flight only if the timeout of a stop is over, and they may then fail. */
   close (): Promise<void>
 
   /**
@@ -146,3 +146,7 @@ export interface JobStorage {
 
 /** A sweep blocks the others who use the storage. */
 export const sweepJobsMax = 1000
+
+/** Whether a call of `finish` gives the attempt back. */
+export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>
+  token !== undefined && outcome.to === 'ready' && outcome.postpone === true

@@ -1,11 +1,19 @@
 /** Jobs as values with a handler, for programs that do not want to reserve and finish them by hand. */
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type BackOff, backOffMs } from '../base/back-off.ts'
+import { cryptoChance } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
+import { guarded } from '../client/callbacks.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
+import { Lifecycle } from '../client/lifecycle.ts'
+import { sleep } from '../client/timers.ts'
 import { checkedCount, checkedDuration, checkedTopic, checkOptions, type PutOptions } from './arguments.ts'
+import { isolation } from './isolation.ts'
 import type { Job } from './job.ts'
-import { JobQueue } from './job-queue.ts'
+import { accessTo, JobQueue, type QueueAccess, type StopOptions } from './job-queue.ts'
 import { Reservation } from './reservation.ts'
+import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
+import type { Outcome } from './storage.ts'
+import { isTurnOver, nextTurn } from './turns.ts'
 
 /** Turns values into the bodies of jobs, and back. */
 export interface Serializer<T> {
@@ -15,22 +23,41 @@ export interface Serializer<T> {
   deserialize (body: Buffer): T
 }
 
+/** What a handler gets besides its value. */
+export interface TaskRun {
+  readonly job: Job
+  /** Aborted when the handler should end: it takes too long, the job is lost, or the timeout of a stop is over. */
+  readonly signal: AbortSignal
+  /**
+   * Gives the job back to be done after `delay`, for example at a rate limit. This is no failure, and uses up no
+   * retry. The handler should return afterwards.
+   */
+  readonly postpone: (delay: Duration) => Promise<void>
+}
+
 /** Options of `new Task()`. */
 export interface TaskOptions<T> {
   /** The topic of its jobs in the queue. */
   readonly topic: string
   /**
    * Does one job, which is deleted when this returns, and done again later when it throws. A crash can also repeat it, so it must bear that.
-   * The signal is aborted when it should end: it takes too long, the job is lost, or the queue stops.
    */
-  readonly handler: (value: T, run: { readonly job: Job, readonly signal: AbortSignal }) => unknown
+  readonly handler: (value: T, run: TaskRun) => unknown
   /** JSON by default. */
   readonly serializer?: Serializer<T> | undefined
   /** How many jobs are done at the same time; 1 by default. */
   readonly concurrency?: number | undefined
-  /** How often a job is tried again before it is buried; 3 by default. */
+  /** How often a job is tried again after its handler has thrown, before it is buried; 3 by default. */
   readonly retries?: number | undefined
-  /** How long a job waits after its first failure, by default `'1s'`. The time doubles with each further one, up to an hour. */
+  /**
+   * How often a job is tried again after its worker has vanished or let the TTR run out, before it is buried. By
+   * default as often as `retries`, and at least 3 times.
+   */
+  readonly crashRetries?: number | undefined
+  /**
+   * How long a job waits after its first failure, by default `'1s'`. The time doubles with each further one, up to an
+   * hour. Jitter takes up to a fifth off.
+   */
   readonly backOff?: Duration | undefined
   /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
   readonly timeout?: Duration | undefined
@@ -38,10 +65,15 @@ export interface TaskOptions<T> {
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
-const optionNames = ['topic', 'handler', 'serializer', 'concurrency', 'retries', 'backOff', 'timeout', 'onError'] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
+const optionNames = [
+  'topic', 'handler', 'serializer', 'concurrency', 'retries', 'crashRetries', 'backOff', 'timeout', 'onError'
+] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
+const usualRetries = 3
 const backOffMsMax = 3_600_000
-/** After the storage has failed. */
-const pauseMs = 1000
+/** Between attempts to reserve while the storage fails. */
+const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
+/** For a suspect that arrives while another one runs for long. */
+const suspectDelayMs = 5000
 
 /**
  * A kind of job, with the function that does it.
@@ -53,30 +85,41 @@ const pauseMs = 1000
  */
 export class Task<T> {
   readonly #queue: JobQueue
+  readonly #access: QueueAccess
   readonly #topic: string
   readonly #handler: TaskOptions<T>['handler']
   readonly #serializer: Serializer<T>
   readonly #concurrency: number
   readonly #retries: number
-  readonly #backOffMs: number
+  readonly #crashRetries: number
+  readonly #backOff: BackOff
   readonly #timeoutMs: number
   readonly #onError: NonNullable<TaskOptions<T>['onError']>
-  readonly #stopping = new AbortController()
-  #workers: ReadonlyArray<Promise<void>> = []
+  readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: async () => await this.#release() })
+  /** Aborted when this task or its queue stops. */
+  readonly #stopping: AbortSignal
+  /** Also aborted when a suspect must run alone. */
+  #reserving = AbortSignal.abort()
+  readonly #reservations = new Set<Reservation>()
+  #workers: Promise<void> | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (queue: JobQueue, options: TaskOptions<T>) {
     if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
     checkOptions(options, optionNames)
-    const { topic, handler, serializer = json, concurrency = 1, retries = 3, onError = print } = options ?? {}
+    const { topic, handler, serializer = json, concurrency = 1, retries = usualRetries, onError = print } = options ?? {}
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
     this.#queue = queue
+    this.#access = accessTo(queue)
+    this.#stopping = AbortSignal.any([this.#lifecycle.draining, this.#access.draining])
     this.#topic = checkedTopic(topic)
     this.#handler = handler
     this.#serializer = serializer as Serializer<T>
     this.#concurrency = checkedCount('concurrency', concurrency, 1000)
-    this.#retries = retries === 0 ? 0 : checkedCount('retries', retries, 1000)
-    this.#backOffMs = checkedDuration('backOff', options.backOff, 0) ?? 1000
+    this.#retries = checkedRetries('retries', retries)
+    this.#crashRetries = checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, usualRetries))
+    this.#backOff = { firstMs: checkedDuration('backOff', options.backOff, 0) ?? 1000, msMax: backOffMsMax }
     this.#timeoutMs = checkedDuration('timeout', options.timeout, 1) ?? 3_600_000
     this.#onError = onError
   }
@@ -88,73 +131,149 @@ export class Task<T> {
 
   /** Begins to do jobs, until this or the queue is stopped. Programs that only put them need not call it. @throws RingMQError  CLOSED: it was stopped */
   start (): void {
-    if (this.#stopping.signal.aborted) throw new RingMQError('CLOSED', 'the task was stopped: only a new one can go on')
-    if (this.#workers.length > 0) return
-    this.#workers = Array.from({ length: this.#concurrency }, async () => await this.#work())
+    if (this.#lifecycle.state !== 'running') throw new RingMQError('CLOSED', 'the task was stopped: only a new one can go on')
+    this.#workers ??= this.#runWorkers()
   }
 
-  /** Takes no more jobs, and resolves when the handlers that run are done. */
-  async stop (): Promise<void> {
-    this.#stopping.abort()
-    await Promise.all(this.#workers)
+  /**
+   * Takes no more jobs, and resolves when the running handlers are done. Without a `timeout` it waits as long as they
+   * take; after one, their signals are aborted and their jobs given back at no cost. Inside a handler of this task it
+   * only begins the stop.
+   */
+  async stop (options: StopOptions = {}): Promise<void> {
+    checkOptions(options, ['timeout'])
+    await untilStopped(this, this.#lifecycle.close(checkedDuration('timeout', options.timeout, 0)))
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    await this.stop()
+  }
+
+  async #runWorkers (): Promise<void> {
+    const { cut } = this.#queue
+    const onCut = (): void => this.#cut(cut.reason)
+    cut.addEventListener('abort', onCut)
+    await Promise.all(Array.from({ length: this.#concurrency }, async () => await this.#work()))
+    cut.removeEventListener('abort', onCut)
+  }
+
+  async #release (): Promise<void> {
+    this.#cut(new RingMQError('CLOSED', 'the task stops'))
+    if (this.#workers !== undefined) await within(reactMsMax + giveBackMsMax, this.#workers)
+  }
+
+  #cut (reason: unknown): void {
+    for (const reservation of this.#reservations) reservation.cut(reason)
   }
 
   async #work (): Promise<void> {
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
+    for (let failures = 0; !this.#stopping.aborted;) {
       try {
-        const job = await this.#queue.reserve(this.#topic, { signal })
-        if (job === undefined) return
-        await this.#do(job)
+        if (isolation.closed.aborted) await isolation.opened(this.#stopping)
+        else await this.#takeJob()
+        failures = 0
       } catch (error) {
-        if (signal.aborted || (error as RingMQError).code === 'CLOSED') return
         this.#tell(error, undefined)
-        await sleep(pauseMs, undefined, { signal }).catch(() => {})
+        await sleep(backOffMs(outageBackOff, ++failures, cryptoChance), this.#stopping)
       }
     }
   }
 
-  async #do (job: Job): Promise<void> {
-    // No `using`: an older Node.js must be able to read this file, and say what it needs.
-    const reservation = new Reservation(this.#queue, job, this.#timeoutMs)
+  /** @throws what `reserve` throws */
+  async #takeJob (): Promise<void> {
+    if (this.#reserving.aborted) this.#reserving = AbortSignal.any([this.#stopping, isolation.closed])
+    const signal = this.#reserving
+    isolation.enter()
     try {
-      // Some jobs end the process that does them, or take its time until they are lost. Only their attempts show this.
-      if (job.attempts > this.#retries + 1) throw new RingMQError('TOO_MANY_ATTEMPTS', `job ${job.id} was begun ${job.attempts - 1} times, and never finished or failed`)
-      const running = this.#handler(this.#serializer.deserialize(job.body), { job, signal: reservation.signal })
-      await Promise.race([running, reservation.over])
-      // A handler may have released or buried it.
-      if (this.#queue.holds(job)) await this.#queue.delete(job)
+      const job = await this.#queue.reserve(this.#topic, { signal })
+      if (job !== undefined) await this.#process(job)
     } catch (error) {
-      this.#tell(error, job)
-      if (!reservation.isOver && this.#queue.holds(job)) await this.#retry(job)
+      if (!signal.aborted) throw error
     } finally {
+      isolation.leave()
+    }
+  }
+
+  async #process (job: Job): Promise<void> {
+    // No `using`: an older Node.js must be able to read this file, and say what it needs.
+    const reservation = new Reservation(this.#access, job)
+    this.#reservations.add(reservation)
+    try {
+      await this.#dispatch(reservation)
+    } catch (error) {
+      // The job comes back by itself when its TTR is over.
+      this.#tell(error, job)
+    } finally {
+      this.#reservations.delete(reservation)
       reservation.close()
     }
   }
 
-  /** A failure of `onError` is printed: it must not end the worker, as nobody would see that the jobs stay where they are. */
-  #tell (error: unknown, job: Job | undefined): void {
-    try {
-      this.#onError(error, job)
-    } catch (failure) {
-      print(failure, job)
+  /** Decides whether the job runs now, runs alone, or does not run. */
+  async #dispatch (reservation: Reservation): Promise<void> {
+    const { job } = reservation
+    const { id, attempts, crashes = 0 } = job
+    // The second limit is for crashes that were not counted: by a storage that cannot, or by an older program.
+    if (crashes > this.#crashRetries || attempts - 1 - crashes > this.#retries + this.#crashRetries) {
+      this.#tell(new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was begun ${attempts - 1} times, and never finished`), job)
+      await reservation.finish({ to: 'buried' })
+    } else if (isolation.closed.aborted) {
+      await reservation.finish(givenBack)
+    } else if (crashes === 0) {
+      await this.#run(reservation)
+    } else if (isolation.hasSuspect) {
+      await reservation.finish({ to: 'ready', delayMs: suspectDelayMs, postpone: true })
+    } else {
+      await isolation.alone(this.#stopping, async () => await this.#run(reservation))
     }
   }
 
-  async #retry (job: Job): Promise<void> {
+  async #run (reservation: Reservation): Promise<void> {
+    while (isTurnOver()) await nextTurn()
+    const isTooLate = this.#stopping.aborted || reservation.signal.aborted
+    await reservation.finish(isTooLate ? givenBack : await this.#handle(reservation))
+  }
+
+  /** Calls the handler. @returns what becomes of the job */
+  async #handle (reservation: Reservation): Promise<Outcome> {
+    const { job, signal } = reservation
+    const run: TaskRun = { job, signal, postpone: delay => this.#postpone(job, delay) }
+    const handler = { owners: [this, this.#queue], isRunning: true }
+    const call = (): unknown => this.#handler(this.#serializer.deserialize(job.body), run)
     try {
-      if (job.attempts > this.#retries) await this.#queue.bury(job)
-      else await this.#queue.release(job, { delay: Math.min(this.#backOffMs * 2 ** (job.attempts - 1), backOffMsMax) })
+      await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
+      return { to: 'deleted' }
     } catch (error) {
-      // It comes back by itself when its TTR is over.
       this.#tell(error, job)
+      if (reservation.isCut) return givenBack
+      const failures = job.attempts - (job.crashes ?? 0)
+      if (failures > this.#retries) return { to: 'buried' }
+      return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoChance) }
+    } finally {
+      handler.isRunning = false
     }
+  }
+
+  /** A handler need not await this: a wrong delay throws at once, and the reservation repeats a request that fails. */
+  #postpone (job: Job, delay: Duration): Promise<void> {
+    const delayMs = checkedDuration('delay', delay, 0) ?? 0
+    const postponing = this.#access.finish(job, { to: 'ready', delayMs, postpone: true })
+    postponing.catch(() => {})
+    return postponing
+  }
+
+  /** A failure of `onError` is printed: it must end neither the worker nor the process. */
+  #tell (error: unknown, job: Job | undefined): void {
+    guarded(this.#onError, failure => print(failure, job))(error, job)
   }
 }
 
+const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
+
+/** JSON has no text for `undefined`, the value of a `Task<void>`. Its body is empty. */
 const json: Serializer<unknown> = {
-  serialize: value => JSON.stringify(value),
-  deserialize: body => JSON.parse(String(body))
+  serialize: value => value === undefined ? '' : JSON.stringify(value),
+  deserialize: body => body.length === 0 ? undefined : JSON.parse(String(body))
 }
 
 function print (error: unknown, job: Job | undefined): void {

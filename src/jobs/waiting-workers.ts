@@ -9,14 +9,16 @@
  *                                   topics                     is for those that are there then
  * ```
  *
- * A wait never ends while the storage is asked for it: a job that comes with that answer would have nobody. So it ends with the answer, and with
- * the job if there is one.
+ * A wait that ends while a claim is in flight for it ends with the response, and with the job if there is one. After an
+ * abort or a stop it waits only briefly for that response, and jobs that arrive later are given back.
  */
 import { cryptoChance, uuidHex } from '../base/prng.ts'
-import { systemClock } from '../base/clock.ts'
 import { RingMQError } from '../client/error.ts'
+import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
+import { reactMsMax } from './stopping.ts'
 import type { JobStorage } from './storage.ts'
+import { isTurnOver, nextTurn } from './turns.ts'
 
 interface Worker {
   readonly topics: readonly string[]
@@ -30,12 +32,14 @@ interface Worker {
   end: (() => void) | undefined
   /** True from the beginning, so that each call asks the storage at least once, however short its time is. */
   isAskedFor: boolean
+  /** Set after an abort or a stop: cancels the timer that ends the wait without a response. */
+  cancelLeaving: (() => void) | undefined
 }
 
 interface Line {
   readonly name: string
   readonly workers: Set<Worker>
-  timer: NodeJS.Timeout | undefined
+  cancelTimer: (() => void) | undefined
   asking: Promise<void> | undefined
   mustAskAgain: boolean
   /** Ends the claim that waits. */
@@ -46,22 +50,23 @@ const workersMax = 10_000
 const claimJobsMax = 1000
 /** How soon a job is seen that another process has put. */
 const lookAgainMs = 200
-const timerMsMax = 2 ** 31 - 1
 /** Why a claim is ended. Without a reason, each abort makes an error with a stack. */
 const changed = 'other workers wait by now'
 
 export class WaitingWorkers {
   readonly #storage: JobStorage
-  /** Told of each job that is given out, and until when the worker has it, by the monotonic clock. */
-  readonly #onReserved: (job: Job, deadlineMs: number) => void
+  readonly #onReserved: (job: Job) => void
+  /** Gets each reserved job whose worker has left. */
+  readonly #giveBack: (job: Job) => void
   readonly #lines = new Map<string, Line>()
   #count = 0
   readonly #life = uuidHex(cryptoChance)
   #claims = 0
 
-  constructor (storage: JobStorage, onReserved: (job: Job, deadlineMs: number) => void) {
+  constructor (storage: JobStorage, onReserved: (job: Job) => void, giveBack: (job: Job) => void) {
     this.#storage = storage
     this.#onReserved = onReserved
+    this.#giveBack = giveBack
   }
 
   /**
@@ -76,18 +81,19 @@ export class WaitingWorkers {
     if (this.#count >= workersMax) throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve wait already`, { canRetry: true })
     const { promise, resolve, reject } = Promise.withResolvers<Job[]>()
     const group = JSON.stringify(topics)
-    const worker: Worker = { topics, group, count, resolve, reject, end: undefined, isAskedFor: true }
+    const worker: Worker = { topics, group, count, resolve, reject, end: undefined, isAskedFor: true, cancelLeaving: undefined }
     const line = this.#lineOf(group)
     line.workers.add(worker)
     this.#count++
-    const timer = timeoutMs === undefined ? undefined : setTimeout(() => this.#end(line, worker, () => resolve([])), Math.min(timeoutMs, timerMsMax))
-    const abort = (): void => this.#end(line, worker, () => reject(signal!.reason))
+    const expire = (): void => this.#end(line, worker, () => resolve([]))
+    const cancelTimeout = timeoutMs === undefined ? undefined : startTimer(timeoutMs, expire)
+    const abort = (): void => this.#leave(line, worker, () => reject(signal!.reason))
     signal?.addEventListener('abort', abort, { once: true })
     this.#wake(line)
     try {
       return await promise
     } finally {
-      clearTimeout(timer)
+      cancelTimeout?.()
       signal?.removeEventListener('abort', abort)
     }
   }
@@ -101,14 +107,14 @@ export class WaitingWorkers {
   /** Ends all waits, and resolves when the storage is no longer asked. */
   async endAll (): Promise<void> {
     const lines = [...this.#lines.values()]
-    for (const line of lines) for (const worker of line.workers) this.#end(line, worker, () => worker.resolve([]))
+    for (const line of lines) for (const worker of line.workers) this.#leave(line, worker, () => worker.resolve([]))
     await Promise.all(lines.map(async line => await line.asking))
   }
 
   #lineOf (group: string): Line {
     const name = this.#storage.canWait === true ? group : ''
     let line = this.#lines.get(name)
-    if (line === undefined) this.#lines.set(name, line = { name, workers: new Set(), timer: undefined, asking: undefined, mustAskAgain: false, waking: undefined })
+    if (line === undefined) this.#lines.set(name, line = { name, workers: new Set(), cancelTimer: undefined, asking: undefined, mustAskAgain: false, waking: undefined })
     return line
   }
 
@@ -124,25 +130,36 @@ export class WaitingWorkers {
     else this.#remove(line, worker, worker.end)
   }
 
+  #leave (line: Line, worker: Worker, end: () => void): void {
+    if (!line.workers.has(worker)) return
+    worker.cancelLeaving ??= startTimer(reactMsMax, () => this.#remove(line, worker, worker.end!))
+    this.#end(line, worker, end)
+  }
+
   #remove (line: Line, worker: Worker, settle: () => void): void {
-    line.workers.delete(worker)
+    if (!line.workers.delete(worker)) return
     this.#count--
-    if (line.workers.size === 0) clearTimeout(line.timer)
+    worker.cancelLeaving?.()
+    if (line.workers.size === 0) line.cancelTimer?.()
     settle()
   }
 
   async #ask (line: Line): Promise<void> {
     const { canWait, isShared } = this.#storage
-    clearTimeout(line.timer)
+    line.cancelTimer?.()
     let waitMs = Infinity
     while (line.workers.size > 0 && (line.mustAskAgain || waitMs === 0)) {
+      if (isTurnOver()) {
+        await nextTurn()
+        continue
+      }
       line.mustAskAgain = false
       waitMs = await this.#round(line)
     }
     line.asking = undefined
     if (canWait === true) this.#lines.delete(line.name)
     const sleepMs = Math.min(waitMs, isShared ? lookAgainMs : Infinity)
-    if (line.workers.size > 0 && sleepMs < Infinity) line.timer = setTimeout(() => this.#wake(line), Math.min(Math.ceil(sleepMs), timerMsMax))
+    if (line.workers.size > 0 && sleepMs < Infinity) line.cancelTimer = startTimer(Math.ceil(sleepMs), () => this.#wake(line))
   }
 
   /** @returns milliseconds until the next one can bring something */
@@ -166,16 +183,15 @@ export class WaitingWorkers {
   async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
     for (const worker of workers) worker.isAskedFor = true
     const token = `${this.#life}-${++this.#claims}`
-    const askedMs = systemClock.monotonicMs()
     try {
       const wanted = workers.reduce((sum, { count }) => sum + count, 0)
       const found = (await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, line.waking?.signal)).map(job => ({ ...job, token }))
-      const reservedMs = this.#storage.canWait === true ? systemClock.monotonicMs() : askedMs
       const mayHaveMore = found.length === claimJobsMax
       if (mayHaveMore) line.mustAskAgain = true
-      for (const job of found) this.#onReserved(job, reservedMs + job.ttrMs)
+      for (const job of found) this.#onReserved(job)
       let given = 0
       for (const worker of workers) {
+        if (!line.workers.has(worker)) continue
         const jobs = found.slice(given, given += worker.count)
         if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
         else if (!mayHaveMore) {
@@ -183,9 +199,12 @@ export class WaitingWorkers {
           if (worker.end !== undefined) this.#remove(line, worker, worker.end)
         }
       }
+      for (const job of found.slice(given)) this.#giveBack(job)
       return Math.min(Infinity, ...found.map(job => job.ttrMs))
     } catch (error) {
-      for (const worker of workers) this.#remove(line, worker, () => worker.reject(error))
+      for (const worker of workers) {
+        this.#remove(line, worker, worker.cancelLeaving === undefined ? () => worker.reject(error) : worker.end!)
+      }
       return Infinity
     }
   }

@@ -38,7 +38,8 @@ export function conformance (t: Test, start: (t: Test) => Promise<Subject>, mode
   check('a job is put, claimed and deleted', async (t, storage) => {
     t.strictSame(await storage.put([newJob('a', { body: Buffer.from([0, 255, 10]), priority: 7, ttrMs: 5000 })]), [1])
     t.strictSame(await claim(storage, ['b']), [], 'another topic has none')
-    t.strictSame(await claim(storage, ['a']), [{ id: 1, topic: 'a', body: Buffer.from([0, 255, 10]), priority: 7, ttrMs: 5000, attempts: 1 }])
+    const claimed = (await claim(storage, ['a'])).map(job => ({ crashes: 0, ...job }))
+    t.strictSame(claimed, [{ id: 1, topic: 'a', body: Buffer.from([0, 255, 10]), priority: 7, ttrMs: 5000, attempts: 1, crashes: 0 }])
     t.strictSame(await claim(storage, ['a'], 1, 'other'), [], 'it is reserved')
     t.equal(await storage.finish({ id: 1, topic: 'a' }, 'token', { to: 'deleted' }), true)
     t.equal(await storage.find(1), undefined)

@@ -113,12 +113,15 @@ t.test('release, bury and kick', async t => {
   t.strictSame(await queue.allStats(), new Map())
 })
 
-t.test('the id of a reserved job is not enough to delete it', async t => {
-  await using queue = await start()
+t.test('the id is enough to delete a job that this queue holds, but not one that another queue holds', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  await using queue = await new JobQueue({ storage: new SQLiteStorage({ path }) }).start()
+  await using other = await new JobQueue({ storage: new SQLiteStorage({ path }) }).start()
   const id = await queue.put('a', 'x')
   const job = await queue.reserve('a')
-  await t.rejects(queue.delete(id), { code: 'NOT_FOUND', message: /with the job that reserve returned/ })
-  await queue.delete(job!)
+  await t.rejects(other.delete(id), { code: 'NOT_FOUND', message: /with the job that reserve returned/ })
+  await queue.delete(id)
+  t.strictSame([queue.holds(job!), await queue.peek(id)], [false, undefined])
 })
 
 t.test('what is due is shown as ready, although nobody waits', async t => {
@@ -141,12 +144,13 @@ t.test('a stop ends waits, lets workers finish, and then refuses everything', as
   let isStopped = false
   const stopping = queue.stop().then(() => { isStopped = true })
   t.equal(await waiting, undefined)
-  await t.rejects(queue.put('a', 'y'), { code: 'CLOSED' })
+  t.equal(await queue.put('a', 'y'), 2, 'the worker may put jobs as part of its work')
   await t.rejects(queue.reserve('a'), { code: 'CLOSED' })
   await queue.touch(job!)
   t.equal(isStopped, false)
   await queue.delete(job!)
   await stopping
+  await t.rejects(queue.put('a', 'z'), { code: 'CLOSED' })
   await t.rejects(queue.stats('a'), { code: 'CLOSED' })
   await t.rejects(queue.start(), { code: 'CLOSED' })
   await queue.stop()
