@@ -2,11 +2,11 @@
 import { execFile } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { openBroker } from '../broker/kit.ts'
 import { RedisServer, withoutRedis } from '../jobs/redis-server.ts'
+import { withSources } from './sources.ts'
 
 t.setTimeout(600_000)
 
@@ -37,10 +37,7 @@ const files = globSync('examples/*.mjs', { cwd: root })
 t.same(files.map(file => basename(file)).sort(), Object.keys(expected).sort())
 const broker = await openBroker(t)
 const redis = withoutRedis === undefined ? await RedisServer.start(t) : undefined
-const packageFiles = { "'ringmq'": 'src/index.ts', "'ringmq/jobs'": 'src/jobs/index.ts' }
-/** An example that imports the package from its sources. */
-const source = (file: string): string => Object.entries(packageFiles).reduce(
-  (text, [name, path]) => text.replaceAll(name, `'${pathToFileURL(join(root, path)).href}'`), readFileSync(join(root, 'examples', file), 'utf8'))
+const source = (file: string): string => withSources(readFileSync(join(root, 'examples', file), 'utf8'))
 const folder = t.testdir(Object.fromEntries(files.map(file => [basename(file), source(basename(file))])))
 for (const [name, output] of Object.entries(expected)) {
   t.test(name, { skip: name === 'jobs-redis.mjs' && (withoutRedis ?? false) }, async t => {
