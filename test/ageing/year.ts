@@ -73,7 +73,7 @@ const collectGarbage = runInNewContext('gc') as () => void
 const sum = (numbers: Iterable<number>): number => Iterator.from(numbers).reduce((total, number) => total + number, 0)
 
 function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'descriptors' | 'memoryBytes'> {
-  const disks = brokers.map(({ disk: { sizes, openFiles } }) => ({ sizes, open: [...openFiles] }))
+  const disks = brokers.map(({ disk: { sizes, descriptors } }) => ({ sizes, open: [...descriptors] }))
   const highest = (of: (disk: typeof disks[number]) => number): number => Math.max(...disks.map(of))
   // The second collection finishes freeing the buffers that the first one found.
   collectGarbage()

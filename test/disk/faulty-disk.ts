@@ -55,7 +55,7 @@ export class FaultyDisk implements Disk {
   /** How often each operation was asked for. */
   readonly counts = new Map<DiskOperation, number>()
   /** The descriptors of the process that uses this disk. */
-  readonly openFiles = new Set<{ readonly path: string, readonly bytes: number }>()
+  readonly descriptors = new Set<{ readonly path: string, readonly bytes: number }>()
   bytesRead = 0
   readonly #chance: Chance | undefined
   readonly #schedule: (delayMs: number, work: () => void) => void
@@ -295,7 +295,7 @@ class OpenFaultyFile implements DiskFile {
     this.#disk = disk
     this.path = path
     this.#file = file
-    disk.openFiles.add(this)
+    disk.descriptors.add(this)
   }
 
   get bytes (): number {
@@ -378,7 +378,7 @@ class OpenFaultyFile implements DiskFile {
   async close (): Promise<void> {
     assert(!this.#closed, 'a file is closed once')
     this.#closed = true
-    this.#disk.openFiles.delete(this)
+    this.#disk.descriptors.delete(this)
     await this.#turn('look')
   }
 
