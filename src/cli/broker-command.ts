@@ -121,6 +121,7 @@ function banner (config: BrokerConfig, { address, port, jobsPort, threads, threa
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
     `  health   curl http://${here}/health`,
     ...jobsPort === 0 ? [] : [`  jobs     clients of beanstalkd on port ${jobsPort}`],
+    ...config.deduplicationEnabled ? ['  dedup    new topics store equal messages only once (deduplication_enabled)'] : [],
     'Try next, in another terminal:',
     `  ${programName} create-topic --topic demo --partitions 3${broker}`,
     `  ${programName} produce --topic demo --message 'hello' --count 5${broker}`,

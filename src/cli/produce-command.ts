@@ -10,7 +10,7 @@ import { type ClientFlags, placeOf, requireTopic, type Session } from './client-
 import { CliError, describeFailure, exitCode } from './failure.ts'
 import { type InputFile, noteEncoding, openFile, readBytes } from './input.ts'
 import { LineSplitter } from './lines.ts'
-import { printLine } from './output.ts'
+import { printLine, printNote } from './output.ts'
 import { showProgress } from './progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
 import { onStopSignal } from './stop-signal.ts'
@@ -59,6 +59,11 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
   printLine(`produced ${messages} ${messages === 1 ? 'message' : 'messages'} (${formatBytes(bytes)}) to ${topic} in ${seconds.toFixed(2)} s: ` +
     `${Math.round(messages / seconds)} messages/s, ${formatBytes(Math.round(bytes / seconds))}/s` +
     (offsets.length === 0 ? '' : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`))
+  const { duplicates } = writer
+  if (duplicates > 0) {
+    printNote(`note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
+      `as topic ${topic} has the setting ringmq.dedup`)
+  }
 }
 
 function describe (error: unknown, { bytesMax }: TopicWriter, config: ClientConfig, isLines: boolean): { readonly text: string, readonly code: number } {

@@ -50,6 +50,8 @@ export interface PartitionWriterOptions {
   readonly closing?: AbortSignal
   /** What comes behind a batch that fails for good fails as well. */
   readonly stopsAtFailure?: boolean
+  /** Gets the number of messages that the topic's deduplication has left out of a batch. */
+  readonly onDuplicates?: (count: number) => void
 }
 
 /** So many batches of a producer a partition recognises when they come again. */
@@ -259,11 +261,14 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
       this.#sequence = (batch.sequence + builder.count) % 2 ** 31
     }
     const timeoutMs = brokerTimeoutMs(this.#router.cluster.answerMs)
-    const { errorCode, errorMessage, baseOffset, recordErrors } = await produceBatch(connection, { topic, partition, acks, timeoutMs }, batch.records) ?? noAnswer(acks)
+    const { onDuplicates } = this.#options
+    const options = { topic, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
+    const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } = await produceBatch(connection, options, batch.records) ?? noAnswer(acks)
     // It came again, and so late that the partition does not know any more where it is.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = errorCode === ErrorCode.MESSAGE_TOO_LARGE ? builder.count >> 1 : recordErrors[0]?.batchIndex
     checkTopic(topic, errorCode, errorMessage)
+    onDuplicates?.(duplicateCount)
     return baseOffset
   }
 

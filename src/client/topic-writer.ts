@@ -57,6 +57,7 @@ export class TopicWriter {
   #open = 0
   #wake: () => void = () => {}
   #acknowledged = 0
+  #duplicates = 0
   readonly #lastOffsets = new Map<number, number>()
 
   private constructor (router: TopicRouter, options: TopicWriterOptions, topic: KnownTopic) {
@@ -85,6 +86,11 @@ export class TopicWriter {
   /** Messages that the broker has answered for (with acks 0: sent). */
   get acknowledged (): number {
     return this.#acknowledged
+  }
+
+  /** Acknowledged messages that the topic's deduplication has left out. */
+  get duplicates (): number {
+    return this.#duplicates
   }
 
   /** Messages that the broker received but did not answer for: they may be stored. */
@@ -174,7 +180,8 @@ export class TopicWriter {
     let lane = this.#lanes.get(partition)
     if (lane === undefined) {
       const { topic, acks, compression } = this.#options
-      const writer = new PartitionWriter(this.#router, { topic, partition, acks, compression, compressionThreshold: 0, batchBytes, lingerMs: Infinity, stopsAtFailure: true })
+      const onDuplicates = (count: number): void => { this.#duplicates += count }
+      const writer = new PartitionWriter(this.#router, { topic, partition, acks, compression, compressionThreshold: 0, batchBytes, lingerMs: Infinity, stopsAtFailure: true, onDuplicates })
       lane = { partition, writer, portion: undefined }
       this.#lanes.set(partition, lane)
     }

@@ -15,6 +15,8 @@ export interface ProduceResult {
   readonly errorCode: number
   readonly errorMessage: string | null
   readonly baseOffset: number
+  /** Messages that the topic's deduplication has left out; 0 unless the request asked for the count. */
+  readonly duplicateCount?: number
   /** The messages at fault, by their places in the batch. */
   readonly recordErrors: ReadonlyArray<{ readonly batchIndex: number }>
 }
@@ -27,11 +29,13 @@ export interface ProduceOptions {
   readonly transactionalId?: string | undefined
   /** From 12 on a partition becomes part of the transaction by its first batch. */
   readonly version?: number
+  readonly countsDuplicates?: boolean
 }
 
 /** Sends one batch to one partition. With acks 0 there is no answer and the result is undefined. */
-export async function produceBatch (connection: Connection, { topic, partition, acks, timeoutMs, transactionalId, version = produceVersion }: ProduceOptions, batch: Uint8Array): Promise<ProduceResult | undefined> {
-  const request = { transactionalId: transactionalId ?? null, acks, timeoutMs, topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }] }
+export async function produceBatch (connection: Connection, options: ProduceOptions, batch: Uint8Array): Promise<ProduceResult | undefined> {
+  const { topic, partition, acks, timeoutMs, transactionalId, version = produceVersion, countsDuplicates = false } = options
+  const request = { transactionalId: transactionalId ?? null, acks, timeoutMs, countsDuplicates, topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }] }
   if (acks === 0) return await connection.tell(produce, version, request) as undefined
   return (await connection.ask(produce, version, request)).topics[0]?.partitions[0]
 }

@@ -94,3 +94,9 @@ t.test('help, version, and mistakes in usage', async t => {
   t.match(await ringmq(['consum']), { code: 2, stderr: /Did you mean consume/ })
   t.match(await ringmq(['consume', '--topik', 'x']), { code: 2, stderr: /Did you mean --topic/ })
 })
+
+t.test('the banner names deduplication', async t => {
+  const broker = startRingmq(['broker', ...quiet, '--data-dir', 'memory', '--deduplication-enabled'])
+  t.match(await broker.until(/consume --topic demo.*\n/), /\n {2}dedup +new topics store equal messages only once/)
+  t.equal(await broker.end('SIGTERM'), 0)
+})

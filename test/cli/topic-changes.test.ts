@@ -33,6 +33,16 @@ t.test('settings of a topic may have units', async t => {
   t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), { code: 7, stderr: /retention.ms is 10MB, allowed/ })
 })
 
+t.test('produce says how many messages were duplicates', async t => {
+  await createTopic(client, 'once', 1, { 'ringmq.dedup': 'content' })
+  const produce = async (...flags: string[]): Promise<Output> => await run('produce', '--topic', 'once', '--message', 'hello', ...flags)
+  t.match(await produce('--count', '5'), { code: 0, stdout: /^produced 5 messages/, stderr: /^note: 4 of them were duplicates/ })
+  t.match(await produce('--count', '2', '--acks', '1'), { code: 0, stderr: /^note: 2 of them were duplicates/ })
+  t.equal((await produce('--key', 'other')).stderr, '')
+  t.equal((await readAll(client, 'once')).length, 2)
+  t.equal((await append(client, 'once', 0, batchOf(['hello']))).duplicateCount, 0, 'other clients get no tag that they may not know')
+})
+
 t.test('partitions are added, never taken away', async t => {
   await createTopic(client, 'grows', 2)
   t.same(await run('topic', 'add-partitions', '--topic', 'grows', '--partitions', '5'), { code: 0, stdout: 'topic grows has 5 partitions now\n', stderr: '' })

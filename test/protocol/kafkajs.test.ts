@@ -175,7 +175,7 @@ t.test('its produce requests', async t => {
     const messages = [{ key: 'k', value: 'v', headers: {} }]
     const { message } = await received(make({ acks: -1, timeout: 30, transactionalId: 'tx', topicData: [{ topic: 'orders', partitions: [{ partition: 4, firstSequence: 0, messages }] }] }), null)
     const { topics, ...rest } = message as { topics: Array<{ name: string, partitions: Array<{ index: number, records: Uint8Array }> }> }
-    t.strictSame(rest, { transactionalId: 'tx', acks: -1, timeoutMs: 30 })
+    t.strictSame(rest, { transactionalId: 'tx', acks: -1, timeoutMs: 30, countsDuplicates: false })
     t.equal(topics[0]!.name, 'orders')
     const { index, records } = topics[0]!.partitions[0]!
     t.equal(index, 4)

@@ -174,7 +174,7 @@ t.test('its produce requests', t => {
   for (let version = 7; version <= 11; version++) {
     const { buffer } = clientApi('produce', version)!.createRequest(-1, 30, [{ topic: 'orders', partition: 4, key: Buffer.from('k'), value: Buffer.from('v') }], {})
     const { topics, ...rest } = readRequest(new Reader(buffer), apis.produce.codec(version)!)
-    t.strictSame(rest, { transactionalId: null, acks: -1, timeoutMs: 30 })
+    t.strictSame(rest, { transactionalId: null, acks: -1, timeoutMs: 30, countsDuplicates: false })
     t.equal(topics[0]!.name, 'orders')
     const { index, records } = topics[0]!.partitions[0]!
     t.equal(index, 4)

@@ -91,34 +91,40 @@ export class Appends {
       const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
       if (check.kind === 'duplicate') {
         this.#options.metrics.duplicate()
-        return this.#answerStored(append, check, out)
+        return this.#answerStored(append, check, 0, out)
       }
       if (check.kind === 'old-epoch') return this.#refuse(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
       if (check.kind !== 'next') return this.#options.refusals.refuse({ kind: 'append', replyTo, correlation }, out)
     }
     const { delays, prepares = false } = append
     const delayed = limits.delaysByHeaders || delays === true || prepares ? pending.take(records, prepares, limits, now, out) : undefined
-    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#answer(out, replyTo, correlation, delayed.errorCode, -1, delayed)
+    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#answer(out, replyTo, correlation, delayed.errorCode, -1, 0, delayed)
     const baseOffset = delayed?.baseOffset ?? log.logEndOffset
     const { dedup } = this.#state
     const repeated = dedup === undefined || delayed !== undefined || isPart ? undefined : dedup.take(records, baseOffset, this.#options.wallMs(now))
-    if (repeated !== undefined) this.#options.metrics.repeated(repeated.count)
+    const duplicateCount = repeated?.count ?? 0
+    if (duplicateCount > 0) this.#options.metrics.repeated(duplicateCount)
     const stored = repeated === undefined ? records : repeated.batch
-    if (stored === undefined) return this.#answerStored(append, repeated!.original!, out)
+    if (stored === undefined) return this.#answerStored(append, repeated!.original!, duplicateCount, out)
     const end = delayed?.endOffset ?? this.#replica.append(stored, out)
     if (id >= 0) this.#state.wrote(stored, baseOffset)
-    this.#counts.add(delta + 1 - (repeated?.count ?? 0), stored.length)
+    this.#counts.add(delta + 1 - duplicateCount, stored.length)
     upkeep.took(stored.length)
     upkeep.watchLog(out)
     const answered = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) this.#answer(out, replyTo, correlation, ErrorCode.NONE, answered)
-    else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, answered, replyTo, correlation)
+    else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, answered, replyTo, correlation, duplicateCount)
   }
 
   /** What the batch has was stored before. If that is not committed yet, the answer waits for it. */
-  #answerStored ({ acks, replyTo, correlation }: Append, { baseOffset, lastOffset }: { readonly baseOffset: number, readonly lastOffset: number }, out: Outbox): void {
-    if (acks === 0 || lastOffset < this.#acknowledgedEnd) this.#answer(out, replyTo, correlation, ErrorCode.NONE, baseOffset)
-    else this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation)
+  #answerStored (
+    { acks, replyTo, correlation }: Append,
+    { baseOffset, lastOffset }: { readonly baseOffset: number, readonly lastOffset: number },
+    duplicateCount: number,
+    out: Outbox
+  ): void {
+    if (acks === 0 || lastOffset < this.#acknowledgedEnd) this.#answer(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
+    else this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount)
   }
 
   endTurn (): void {
@@ -176,8 +182,8 @@ export class Appends {
     return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
   }
 
-  readonly #committed = (replyTo: ActorId, correlation: number, baseOffset: number): void => {
-    this.#answer(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset)
+  readonly #committed = (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number): void => {
+    this.#answer(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
   }
 
   /** What waits is gone or has an unknown outcome, and clients send it again. */
@@ -201,9 +207,9 @@ export class Appends {
     this.#answer(out, replyTo, correlation, errorCode, -1)
   }
 
-  #answer (out: Outbox, replyTo: ActorId, correlation: number, errorCode: number, baseOffset: number, refused?: Taken): void {
+  #answer (out: Outbox, replyTo: ActorId, correlation: number, errorCode: number, baseOffset: number, duplicateCount = 0, refused?: Taken): void {
     out.tell<Appended>(replyTo, {
-      kind: 'appended', correlation, errorCode, baseOffset, logAppendTimeMs: -1, logStartOffset: this.#replica.log.logStartOffset, problem: refused?.problem, badRecord: refused?.badRecord
+      kind: 'appended', correlation, errorCode, baseOffset, duplicateCount, logAppendTimeMs: -1, logStartOffset: this.#replica.log.logStartOffset, problem: refused?.problem, badRecord: refused?.badRecord
     })
   }
 }

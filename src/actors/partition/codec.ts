@@ -48,11 +48,11 @@ const append: MessageCodec<Append> = {
   }
 }
 
-/** 0 correlation u32 | 4 errorCode i16 | 6 problem u16 | 8 baseOffset f64, with a problem badRecord | 16 logAppendTimeMs f64 | 24 logStartOffset f64 */
+/** 0 correlation u32 | 4 errorCode i16 | 6 problem u16 | 8 baseOffset f64, with a problem badRecord | 16 logAppendTimeMs f64 | 24 logStartOffset f64 | 32 duplicateCount u32 */
 const appended: MessageCodec<Appended> = {
   kind: 'appended',
   code: 2,
-  size: () => 32,
+  size: () => 40,
   write: (message, { view }, offset) => {
     view.setUint32(offset, message.correlation, true)
     view.setInt16(offset + 4, message.errorCode, true)
@@ -60,6 +60,7 @@ const appended: MessageCodec<Appended> = {
     view.setFloat64(offset + 8, message.problem ? message.badRecord ?? -1 : message.baseOffset, true)
     view.setFloat64(offset + 16, message.logAppendTimeMs, true)
     view.setFloat64(offset + 24, message.logStartOffset, true)
+    view.setUint32(offset + 32, message.duplicateCount ?? 0, true)
   },
   read: ({ view }, offset) => {
     const problem = view.getUint16(offset + 6, true) as DelayProblem
@@ -71,6 +72,7 @@ const appended: MessageCodec<Appended> = {
       problem,
       badRecord: problem === 0 ? -1 : number,
       baseOffset: problem === 0 ? number : -1,
+      duplicateCount: view.getUint32(offset + 32, true),
       logAppendTimeMs: view.getFloat64(offset + 16, true),
       logStartOffset: view.getFloat64(offset + 24, true)
     }

@@ -37,6 +37,8 @@ export interface Appended extends Reply {
   readonly badRecord?: number
   /** -1 with an error. */
   readonly baseOffset: number
+  /** Messages of the batch that deduplication has left out. */
+  readonly duplicateCount?: number
   /** -1 unless the topic's timestamps are the broker's. */
   readonly logAppendTimeMs: number
   readonly logStartOffset: number

@@ -10,50 +10,45 @@ export class WaitingAppends {
   #baseOffsets = new Float64Array(64)
   #replyTos = new Uint32Array(64)
   #correlations = new Uint32Array(64)
+  #duplicateCounts = new Uint32Array(64)
   #head = 0
   #count = 0
 
   get count (): number { return this.#count }
 
-  push (end: Offset, baseOffset: number, replyTo: ActorId, correlation: number): void {
+  push (end: Offset, baseOffset: number, replyTo: ActorId, correlation: number, duplicateCount = 0): void {
     if (this.#count === this.#ends.length) this.#grow()
     const slot = (this.#head + this.#count) & (this.#ends.length - 1)
     this.#ends[slot] = end
     this.#baseOffsets[slot] = baseOffset
     this.#replyTos[slot] = replyTo
     this.#correlations[slot] = correlation
+    this.#duplicateCounts[slot] = duplicateCount
     this.#count++
   }
 
   /** Hands every append that ends at or below `end` to `answer`, and forgets it. */
-  take (end: number, answer: (replyTo: ActorId, correlation: number, baseOffset: number) => void): void {
+  take (end: number, answer: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void): void {
     const mask = this.#ends.length - 1
     while (this.#count > 0 && this.#ends[this.#head]! <= end) {
       const slot = this.#head
       this.#head = (slot + 1) & mask
       this.#count--
-      answer(this.#replyTos[slot]! as ActorId, this.#correlations[slot]!, this.#baseOffsets[slot]!)
+      answer(this.#replyTos[slot]! as ActorId, this.#correlations[slot]!, this.#baseOffsets[slot]!, this.#duplicateCounts[slot]!)
     }
   }
 
   #grow (): void {
-    const count = this.#count
     const size = this.#ends.length
-    const order = (from: Float64Array | Uint32Array, to: Float64Array | Uint32Array): void => {
-      for (let i = 0; i < count; i++) to[i] = from[(this.#head + i) & (size - 1)]!
+    const inOrder = <Column extends Float64Array | Uint32Array>(from: Column, to: Column): Column => {
+      for (let i = 0; i < size; i++) to[i] = from[(this.#head + i) & (size - 1)]!
+      return to
     }
-    const ends = new Float64Array(size * 2)
-    const baseOffsets = new Float64Array(size * 2)
-    const replyTos = new Uint32Array(size * 2)
-    const correlations = new Uint32Array(size * 2)
-    order(this.#ends, ends)
-    order(this.#baseOffsets, baseOffsets)
-    order(this.#replyTos, replyTos)
-    order(this.#correlations, correlations)
-    this.#ends = ends
-    this.#baseOffsets = baseOffsets
-    this.#replyTos = replyTos
-    this.#correlations = correlations
+    this.#ends = inOrder(this.#ends, new Float64Array(size * 2))
+    this.#baseOffsets = inOrder(this.#baseOffsets, new Float64Array(size * 2))
+    this.#replyTos = inOrder(this.#replyTos, new Uint32Array(size * 2))
+    this.#correlations = inOrder(this.#correlations, new Uint32Array(size * 2))
+    this.#duplicateCounts = inOrder(this.#duplicateCounts, new Uint32Array(size * 2))
     this.#head = 0
   }
 }

@@ -4,9 +4,11 @@
  * Versions 0 to 2 carry older record formats. They are advertised, because librdkafka compresses only where it sees them,
  * and answered with UNSUPPORTED_VERSION. Version 3 adds the transactional id, 7 allows zstd, 8 reports which record was bad,
  * 10 tells of a new leader, 13 names topics by id.
+ *
+ * Tag 10000 is RingMQ's own. A response has it only if the request has, as not every client skips unknown tags.
  */
 import { defineApi } from '../api.ts'
-import { array, byteString, int16, int32, int64, string, struct, uuid, zeroUuid } from '../schema.ts'
+import { array, bool, byteString, int16, int32, int64, string, struct, uuid, zeroUuid } from '../schema.ts'
 
 export const produce = defineApi({
   key: 0,
@@ -25,7 +27,8 @@ export const produce = defineApi({
         index: int32(),
         records: byteString().nullable()
       })
-    })
+    }),
+    countsDuplicates: bool().since(9).or(false).tagged(10000)
   },
   response: {
     topics: array({
@@ -45,7 +48,9 @@ export const produce = defineApi({
         currentLeader: struct({
           leaderId: int32().or(-1),
           leaderEpoch: int32().or(-1)
-        }).since(10).nullable().tagged(0)
+        }).since(10).nullable().tagged(0),
+        /** Messages of the batch that `ringmq.dedup` has left out. */
+        duplicateCount: int32().since(9).or(0).tagged(10000)
       })
     }),
     throttleTimeMs: int32().since(1).or(0),

@@ -48,7 +48,7 @@ t.test('an append, with delays or without, and what was wrong with them', async 
     const { records, ...rest } = through({ ...append, transaction }) as { readonly records: Uint8Array, readonly transaction: unknown }
     t.same([Buffer.from(records).toString(), rest.transaction], ['abc', transaction])
   }
-  const appended = { kind: 'appended', correlation: 9, errorCode: -1, problem: 0, badRecord: -1, baseOffset: 2 ** 40, logAppendTimeMs: 2 ** 41, logStartOffset: 2 ** 42 }
+  const appended = { kind: 'appended', correlation: 9, errorCode: -1, problem: 0, badRecord: -1, baseOffset: 2 ** 40, duplicateCount: 7, logAppendTimeMs: 2 ** 41, logStartOffset: 2 ** 42 }
   t.strictSame(through(appended), appended)
   t.strictSame(through({ ...appended, problem: undefined, badRecord: undefined }), appended)
   t.strictSame(through({ ...appended, problem: 6, badRecord: 3, baseOffset: -1 }), { ...appended, problem: 6, badRecord: 3, baseOffset: -1 })

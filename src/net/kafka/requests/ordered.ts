@@ -53,6 +53,7 @@ export function handleOrderedProduce (exchange: Exchange, { timeoutMs, topics }:
   if (questions.length === 0) {
     return handleProduce(exchange, {
       transactionalId: null,
+      countsDuplicates: false,
       acks: -1,
       timeoutMs,
       topics: routed.map(({ name, topicId, partitions }, i) => ({ name, topicId, partitions: partitions.map((index, j) => ({ index, records: topics[i]!.groups[j]!.records })) }))

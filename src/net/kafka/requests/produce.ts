@@ -50,12 +50,12 @@ export function handleProduce (exchange: Exchange, request: Request, context: Re
 
 /** As {@link handleProduce}: all replicas must have the batch, and headers delay its messages in any topic. */
 export function handleDelayedProduce (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof delayedProduce>, context: RequestContext): boolean {
-  return start(new ProduceRequest(exchange, { transactionalId: null, acks: -1, timeoutMs, topics }, context, delayed))
+  return start(new ProduceRequest(exchange, { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false }, context, delayed))
 }
 
 /** As {@link handleDelayedProduce}, for half messages. */
 export function handleHalfPrepare (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof halfPrepare>, context: RequestContext): boolean {
-  return start(new ProduceRequest(exchange, { transactionalId: null, acks: -1, timeoutMs, topics }, context, prepared))
+  return start(new ProduceRequest(exchange, { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false }, context, prepared))
 }
 
 function start (produce: ProduceRequest): boolean {
@@ -178,6 +178,7 @@ class ProduceRequest implements Asker {
       result.baseOffset = appended.baseOffset
       result.logAppendTimeMs = appended.logAppendTimeMs
       result.logStartOffset = appended.logStartOffset
+      if (this.#request.countsDuplicates) result.duplicateCount = appended.duplicateCount ?? 0
       if (appended.problem) describeProblem(appended.problem, appended.badRecord ?? -1, result)
     } else {
       result.errorCode = undeliverableCode(reply as Undeliverable)
