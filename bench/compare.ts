@@ -1,5 +1,5 @@
 /**
- * `npx node bench/compare.ts [COMMIT --rounds N --rows one-record,batches]`: the CPU that produce requests cost this checkout, divided by what
+ * `npx node bench/compare.ts [COMMIT --rounds N --rows one-record,batches --servers this,control]`: the CPU that produce requests cost this checkout, divided by what
  * they cost an earlier commit (left out: the newest). It tells a change of a few percent also on a busy machine:
  *
  * - All brokers run at the same time and take short turns under load, so each of them has the same good and bad moments.
@@ -26,10 +26,11 @@ const loads: readonly Load[] = [
 ]
 /** Ways to run this checkout, each with the most that a request may cost there, as a multiple of the earlier commit's cost. */
 const ways = [
-  { name: 'this checkout', flags: [], limit: 1.05 },
-  { name: 'with log.check_records off', flags: ['--log-check-records', 'false'], limit: 1.03 },
-  { name: 'a topic whose messages can be delayed, and are not', flags: [], topic: { 'ringmq.delay': 'true' }, limit: 1.5 }
-]
+  { key: 'this', name: 'this checkout', flags: [], limit: 1.03 },
+  { key: 'control', name: 'the earlier commit again, as a control', flags: [], isControl: true, limit: 1.03 },
+  { key: 'unchecked', name: 'with log.check_records off', flags: ['--log-check-records', 'false'], limit: 1.03 },
+  { key: 'delay', name: 'a topic whose messages can be delayed, and are not', flags: [], topic: { 'ringmq.delay': 'true' }, limit: 1.5 }
+].filter(({ key }) => wants(options.servers, key))
 const connections = 8
 const inFlight = 5
 const warmupTurns = options.smoke ? 0 : 30
@@ -89,7 +90,9 @@ const wanted = loads.filter(({ name }) => wants(options.rows, name))
 const rounds = new Map(wanted.map(load => [load, [] as number[][]]))
 for (let round = 0; round < options.rounds; round++) {
   const subjects = [await startRingmq({ flush: 'os', threads: 1, dataDir: dataFolder('base'), root })]
-  for (const [index, { flags }] of ways.entries()) subjects.push(await startRingmq({ flush: 'os', threads: 1, dataDir: dataFolder(`way-${index}`), flags }))
+  for (const [index, { flags, isControl = false }] of ways.entries()) {
+    subjects.push(await startRingmq({ flush: 'os', threads: 1, dataDir: dataFolder(`way-${index}`), flags, ...isControl ? { root } : {} }))
+  }
   for (const load of wanted) {
     const costs = await runRound(subjects, load)
     rounds.get(load)!.push(costs)

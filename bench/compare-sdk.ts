@@ -1,0 +1,67 @@
+/**
+ * `npx node bench/compare-sdk.ts [COMMIT --rounds N --rows send,run]`: the CPU that a message costs a program with this
+ * checkout's SDK, divided by its cost with an earlier commit's. The method is that of `compare.ts`. A second process of
+ * the earlier commit is the control: it shows how much identical code differs.
+ */
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { RingMQ } from '../src/index.ts'
+import { checkOut } from './earlier-commit.ts'
+import { benchOptions, figure, median, projectRoot, wants } from './harness.ts'
+import type { SdkTurns } from './loads/sdk-turns.ts'
+import { startRingmq } from './subjects.ts'
+
+const options = benchOptions()
+const [revision = 'HEAD'] = options.names
+const earlier = checkOut(revision)
+const roots = [earlier, earlier, projectRoot]
+const works = (['send', 'sendBatch', 'run', 'forEach'] as const).filter(work => wants(options.rows, work))
+const valueBytes = 100
+const messages = 20_000
+const warmupTurns = options.smoke ? 0 : 10
+const turns = options.smoke ? 1 : 30
+
+/** Returns the CPU µs that a message cost each process. */
+async function runRound (broker: string, work: SdkTurns['work'], round: number): Promise<number[]> {
+  const topic = work.startsWith('send') ? 'written' : 'read'
+  const children = await Promise.all(roots.map(async root => {
+    const load: SdkTurns = { root, broker, work, topic, messages, valueBytes }
+    const child = fork(join(import.meta.dirname, 'loads/sdk-turns.ts'), [JSON.stringify(load)])
+    await once(child, 'message')
+    return child
+  }))
+  const costs = roots.map((): number[] => [])
+  for (let turn = 0; turn < warmupTurns + turns; turn++) {
+    for (const place of roots.keys()) {
+      const index = (place + turn + round) % roots.length
+      children[index]!.send('turn')
+      const [cost] = await once(children[index]!, 'message') as [number]
+      if (turn >= warmupTurns) costs[index]!.push(cost)
+    }
+  }
+  for (const child of children) child.disconnect()
+  // A consumer fetches ahead, so its cheapest turns are those whose fetches fell into another one.
+  return costs.map(median)
+}
+
+const { port, stop } = await startRingmq({ flush: 'os', threads: 1 })
+const broker = `127.0.0.1:${port}`
+try {
+  await using client = new RingMQ({ brokers: broker })
+  const batch = Array(1000).fill({ topic: 'read', value: Buffer.alloc(valueBytes, 'ringmq ') })
+  for (let sent = 0; sent <= (warmupTurns + turns) * messages; sent += batch.length) await client.producer().sendBatch(batch)
+  for (const work of works) {
+    const rounds: number[][] = []
+    for (let round = 0; round < options.rounds; round++) rounds.push(await runRound(broker, work, round))
+    const ratios = (index: number): string => {
+      const all = rounds.map(costs => costs[index]! / costs[0]!)
+      return `${median(all).toFixed(3)} (${all.map(ratio => ratio.toFixed(3)).join(' ')})`
+    }
+    console.log(`${work}: ${figure(median(rounds.map(([cost]) => cost!)))} CPU µs a message with ${revision}`)
+    console.log(`  control        ${ratios(1)}\n  this checkout  ${ratios(2)}`)
+  }
+} finally {
+  await stop()
+}
+process.exit(0)

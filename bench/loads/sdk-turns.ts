@@ -1,0 +1,67 @@
+/** The SDK of one checkout in a process of its own, for `bench/compare-sdk.ts`: each request of the parent is one turn of work. */
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { RingMQ } from '../../src/index.ts'
+
+export interface SdkTurns {
+  readonly root: string
+  readonly broker: string
+  readonly work: keyof typeof works
+  readonly topic: string
+  readonly messages: number
+  readonly valueBytes: number
+}
+
+type Turn = () => Promise<unknown>
+
+const callMessages = 100
+const callers = 4
+
+function sending ({ messages, valueBytes }: SdkTurns, call: (values: readonly Buffer[]) => Promise<unknown>): Turn {
+  const values = Array<Buffer>(callMessages).fill(Buffer.alloc(valueBytes, 'ringmq '))
+  return async () => await Promise.all(Array.from({ length: callers }, async () => {
+    for (let sent = 0; sent < messages / callers; sent += callMessages) await call(values)
+  }))
+}
+
+/** @param consume  passes the number of messages to `took`, and awaits the result, which is a promise between two turns */
+function reading ({ messages }: SdkTurns, consume: (took: (count: number) => Promise<void> | undefined) => Promise<void>): Turn {
+  let [left, turn, pause] = [0, Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  consume(count => {
+    if ((left -= count) > 0) return undefined
+    turn.resolve()
+    return pause.promise
+  }).catch((error: unknown) => turn.reject(error))
+  return async () => {
+    left += messages
+    pause.resolve()
+    ;[turn, pause] = [Promise.withResolvers(), Promise.withResolvers()]
+    await turn.promise
+  }
+}
+
+const consumerOf = (client: RingMQ, { topic }: SdkTurns) => client.consumer({ group: `g${process.pid}`, topics: [topic] })
+
+const works = {
+  send: (client: RingMQ, load: SdkTurns, producer = client.producer()) =>
+    sending(load, async values => await Promise.all(values.map(value => producer.send({ topic: load.topic, value })))),
+  sendBatch: (client: RingMQ, load: SdkTurns, producer = client.producer()) =>
+    sending(load, async values => await producer.sendBatch(values.map(value => ({ topic: load.topic, value })))),
+  run: (client: RingMQ, load: SdkTurns) =>
+    reading(load, async took => await consumerOf(client, load).run(messages => took(messages.length))),
+  forEach: (client: RingMQ, load: SdkTurns) =>
+    reading(load, async took => await consumerOf(client, load).forEach(() => took(1)))
+}
+
+if (import.meta.main) {
+  const load = JSON.parse(process.argv[2]!) as SdkTurns
+  const sdk = await import(pathToFileURL(join(load.root, 'src/index.ts')).href) as { RingMQ: typeof RingMQ }
+  const turn = works[load.work](new sdk.RingMQ({ brokers: load.broker }), load)
+  process.on('disconnect', () => process.exit(0)).on('message', async () => {
+    const before = process.cpuUsage()
+    await turn()
+    const { user, system } = process.cpuUsage(before)
+    process.send!((user + system) / load.messages)
+  })
+  process.send!('ready')
+}
