@@ -10,7 +10,7 @@ export class Admission {
   #calls = 0
   #bytes = 0
   readonly #closing = new AbortController()
-  #whenDone: () => void = () => {}
+  #done: PromiseWithResolvers<void> | undefined
 
   /** Aborted when no further calls are let in: whoever reads on and on stops. */
   get closing (): AbortSignal {
@@ -34,12 +34,12 @@ export class Admission {
   leave (bytes: number): void {
     this.#calls--
     this.#bytes -= bytes + callBytes
-    if (this.#calls === 0) this.#whenDone()
+    if (this.#calls === 0) this.#done?.resolve()
   }
 
   /** Refuses further calls, and resolves when the others are done. */
   async close (): Promise<void> {
     this.#closing.abort()
-    if (this.#calls > 0) await new Promise<void>(resolve => { this.#whenDone = resolve })
+    if (this.#calls > 0) await (this.#done ??= Promise.withResolvers()).promise
   }
 }

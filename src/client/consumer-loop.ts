@@ -7,18 +7,26 @@
  *   |            +--- it failed: pause ---------+
  *   +--- the generation is over, once the portion under way is done; or a topic was made anew
  * ```
+ *
+ * A `pause` or `seek` ends the present reading as a rebalance does, and the next one begins in the same generation. So
+ * no way of handing out messages has to take back those that it has queued.
  */
 import { setMaxListeners } from 'node:events'
-import type { Admission } from './admission.ts'
 import { type AssignedPartition, partitionsOf } from './assignment.ts'
-import { retrying, type TopicInfo } from './cluster.ts'
-import { RingMQError } from './error.ts'
+import { AssignmentOffsets } from './assignment-offsets.ts'
+import type { TopicInfo } from './cluster.ts'
+import { retrying } from './deadlines.ts'
+import { EventLoopTurns } from './event-loop-turns.ts'
+import { partitionName } from './finished-offsets.ts'
 import { type Generation, GroupMember, type GroupMemberOptions, isGenerationError } from './group-member.ts'
 import type { Isolation } from './isolation.ts'
 import { findOffsets } from './find-offsets.ts'
 import { MessageFeed, type Portion } from './message-feed.ts'
+import type { PartitionControl } from './partition-control.ts'
 import { fetchAnswerMs, type PartitionStart } from './partition-fetcher.ts'
-import { FinalFailure, Patience, type PatienceOptions } from './patience.ts'
+import { FinalFailure, outlastOutage, Patience, type PatienceOptions } from './patience.ts'
+import type { RunSignals } from './runs.ts'
+import { untilAborted } from './timers.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
 import type { TopicRouter } from './topic-router.ts'
 import type { NextOffset } from './transaction-session.ts'
@@ -30,6 +38,9 @@ export interface ConsumerLoopOptions extends GroupMemberOptions, PatienceOptions
   /** Topics that begin at their first message whatever `start` says. */
   readonly wholeTopics?: readonly string[]
   readonly messagesMax: number
+  /** false: the program commits offsets. */
+  readonly commits: boolean
+  readonly control: PartitionControl
   /** Awaited before the first message of a generation. What it throws counts as work that failed. */
   readonly onAssigned?: ((assignment: Assignment) => void | Promise<void>) | undefined
   /** Awaited before others get the partitions, where they wait for it. */
@@ -42,14 +53,32 @@ export interface Assignment {
   readonly member: GroupMember
 }
 
+/** What a consumer tells its handlers. A handler that ends early must throw, or its messages count as done. */
+export interface WorkContext {
+  /**
+   * Aborted when the work should come to an end: others want the partitions, or the consumer stops. The consumer still
+   * waits for the handler. What the handler throws from then on uses up no retry, and its messages come again.
+   */
+  readonly signal: AbortSignal
+  /** Aborted when the work can no longer count: the timeout of a `close` is over, or others have the partitions. */
+  readonly abandoned: AbortSignal
+}
+
 /** Reads an assignment from the committed offsets on; after a failure another one does. */
 export interface Reading extends Assignment {
   readonly feed: MessageFeed
-  /** Aborted when the work should come to an end: others want the partitions, or the program wants to stop. */
+  readonly offsets: AssignmentOffsets
+  readonly context: WorkContext
+  readonly turns: EventLoopTurns
+  /** Aborted when no further message may be handed to a handler. */
   readonly over: AbortSignal
+  /** Aborted when running handlers must not be waited for any longer. */
+  readonly expired: AbortSignal
 }
 
 export interface ReadingWork {
+  /** Most messages in the next portion, if that is less than the consumer's limit. */
+  readonly messagesMax?: number
   /** Resolves when it takes the next portion. */
   process (portion: Portion): Promise<void>
   /** Resolves when nothing is under way any more, and the offsets of what is done are committed. */
@@ -58,92 +87,133 @@ export interface ReadingWork {
 
 export type BeginWork = (reading: Reading) => ReadingWork
 
-/** Works on a portion and commits its offsets, or does neither. */
-export type Process = (portion: Portion, generation: Generation, member: GroupMember) => Promise<void>
-
 export class ConsumerLoop {
   readonly #router: TopicRouter
-  readonly #admission: Admission
   readonly #options: ConsumerLoopOptions
   readonly #begin: BeginWork
+  readonly #signals: RunSignals
   readonly #member: GroupMember
   /** As the program knows it. */
   #assignment: Assignment | undefined
   readonly #patience: Patience
+  readonly #turns = new EventLoopTurns()
   /** The topics when this consumer began. Partitions that were added or made anew since have new messages only. */
   readonly #known = new Map<string, TopicInfo>()
 
-  constructor (router: TopicRouter, admission: Admission, options: ConsumerLoopOptions, begin: BeginWork) {
+  constructor (router: TopicRouter, options: ConsumerLoopOptions, begin: BeginWork, signals: RunSignals) {
     this.#router = router
-    this.#admission = admission
     this.#options = options
     this.#begin = begin
+    this.#signals = signals
     this.#member = new GroupMember(router.cluster, options)
     this.#patience = new Patience(options)
   }
 
-  /** Resolves after the signal, or when the client is closed: once the work under way is done, and the group knows that this member has left. */
-  async run (signal: AbortSignal | undefined): Promise<void> {
-    this.#admission.enter(0)
-    const { closing } = this.#admission
-    const stop = signal === undefined ? closing : AbortSignal.any([signal, closing])
+  /** Resolves after the stop signal, once the work in flight is committed and this member has left its group. */
+  async run (): Promise<void> {
+    const { stop } = this.#signals
     try {
-      for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.find(topic, true))
-      let generation: Generation | undefined
+      await untilAborted(outlastOutage(async () => await this.#findTopics(), this.#options.onError, stop), stop)
       while (!stop.aborted) {
+        const generation = await this.#member.join(stop).catch(async error => await this.#patience.after(error, stop))
+        if (generation !== undefined) await this.#serve(generation)
+      }
+    } finally {
+      await this.#member.leave()
+    }
+  }
+
+  async #findTopics (): Promise<void> {
+    for (const topic of this.#options.topics) this.#known.set(topic, await this.#router.find(topic, true))
+  }
+
+  /** Resolves when the member has to join again, or to stop. */
+  async #serve (generation: Generation): Promise<void> {
+    const { stop } = this.#signals
+    const until = AbortSignal.any([generation.over, stop])
+    const offsets = new AssignmentOffsets(this.#member, generation, this.#options, AbortSignal.any([generation.lost, stop]))
+    try {
+      while (!until.aborted) {
         try {
-          if (generation === undefined || generation.over.aborted) {
-            await this.#revoke()
-            generation = await this.#member.join(stop)
-          }
-          if (generation === undefined) break
-          const present = await this.#presentIds(generation)
-          if (hasNewTopic(generation, present)) generation = undefined
-          else await this.#read(generation, present, AbortSignal.any([generation.over, stop]))
+          const present = await untilAborted(this.#presentIds(generation), until)
+          if (present === undefined || hasNewTopic(generation, present)) return
+          await this.#read(generation, offsets, present, until)
         } catch (error) {
           if (error instanceof FinalFailure) throw error.error
-          if (isGenerationError(error)) generation = undefined
-          else if (!stop.aborted && !(generation?.over.aborted === true && isAbort(error))) await this.#patience.after(error, stop)
+          offsets.rewind()
+          if (isGenerationError(error)) this.#member.lose(error)
+          else if (!until.aborted) await this.#patience.after(error, until)
+          else if (error !== until.reason) this.#patience.excuse(error)
         }
       }
     } finally {
       await this.#revoke()
-      await this.#member.leave()
-      this.#admission.leave(0)
     }
   }
 
   async #presentIds ({ topics }: Generation): Promise<TopicIds> {
     const { cluster } = this.#router
-    return idsOf(await retrying(cluster.timeoutMs, async () => await cluster.existingTopics(topicsOf(topics)), error => error instanceof RingMQError && error.canRetry))
+    return idsOf(await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(topicsOf(topics)))))
   }
 
   /** Reads from the committed offsets on. @param present  those of its topics that still exist */
-  async #read (generation: Generation, present: TopicIds, until: AbortSignal): Promise<void> {
+  async #read (generation: Generation, offsets: AssignmentOffsets, present: TopicIds, until: AbortSignal): Promise<void> {
     const { isolation, messagesMax, onError } = this.#options
-    await this.#assign(generation)
-    const starts = await this.#starts(generation, present)
+    const { expired } = this.#signals
+    await untilAborted(this.#assign(generation), expired)
+    await this.#seek(generation, offsets)
+    const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets, present), until)
+    if (starts === undefined) return
     // What waits at the brokers for messages holds up no other request there.
     const cluster = this.#router.cluster.apart(fetchAnswerMs)
-    const feed = new MessageFeed(cluster, starts, { isolation, onLoss: onError, topicIds: generation.topicIds })
-    const ended = new AbortController()
-    const over = AbortSignal.any([until, ended.signal])
-    setMaxListeners(0, over) // each message under way may listen
-    const work = this.#begin({ generation, member: this.#member, feed, over })
+    const feed = new MessageFeed(cluster, starts, { isolation, onLoss: onError, topicIds: generation.topicIds }, offsets.finished)
+    const [failed, interrupted] = [new AbortController(), new AbortController()]
+    const context = { signal: AbortSignal.any([until, failed.signal]), abandoned: AbortSignal.any([generation.lost, expired]) }
+    const over = AbortSignal.any([context.signal, interrupted.signal])
+    setMaxListeners(0, over, context.signal, context.abandoned) // each message under way may listen
+    const work = this.#begin({ generation, member: this.#member, feed, offsets, context, turns: this.#turns, over, expired })
+    const unfollow = this.#followControl(feed, () => interrupted.abort())
     try {
-      for (let portion = await feed.take(messagesMax, over); portion !== undefined; portion = await feed.take(messagesMax, over)) {
+      for (;;) {
+        if (this.#turns.isDue()) await this.#turns.next()
+        const portion = await feed.take(work.messagesMax ?? messagesMax, over)
+        if (portion === undefined || over.aborted) break
         await work.process(portion)
         this.#patience.succeeded()
       }
+    } catch (error) {
+      failed.abort()
+      throw error
     } finally {
-      ended.abort()
-      try {
-        await work.finish?.()
-      } finally {
-        feed.close()
-        cluster.close()
-      }
+      unfollow()
+      feed.close()
+      cluster.close()
+      await work.finish?.()
     }
+    await this.#seek(generation, offsets)
+  }
+
+  /** Applies the program's pauses to a feed, now and at each change. @returns a function that ends this */
+  #followControl (feed: MessageFeed, interrupt: () => void): () => void {
+    const { control } = this.#options
+    const paused = new Set(feed.sources.filter(source => control.isPaused(source)))
+    for (const source of paused) feed.pause(source)
+    const follow = (): void => {
+      const { sources } = feed
+      const hasNewPause = sources.some(source => control.isPaused(source) && !paused.has(source))
+      if (hasNewPause || control.seeksIn(sources).length > 0) return interrupt()
+      for (const source of paused) if (!control.isPaused(source) && paused.delete(source)) feed.resume(source)
+    }
+    follow()
+    control.listeners.add(follow)
+    return () => { control.listeners.delete(follow) }
+  }
+
+  async #seek ({ topics }: Generation, offsets: AssignmentOffsets): Promise<void> {
+    const { control } = this.#options
+    const seeks = control.seeksIn(partitionsOf(topics))
+    await offsets.moveTo(seeks)
+    control.forget(seeks)
   }
 
   async #assign (generation: Generation): Promise<void> {
@@ -157,30 +227,29 @@ export class ConsumerLoop {
   async #revoke (): Promise<void> {
     if (this.#assignment === undefined) return
     const assignment = this.#assignment
+    const { onRevoked, onError, control } = this.#options
     this.#assignment = undefined
-    try {
-      await this.#options.onRevoked?.(assignment)
-    } catch (error) {
-      this.#options.onError(error)
-    }
+    await untilAborted(Promise.try(() => onRevoked?.(assignment)).catch(onError), this.#signals.expired)
+    // Another member may go on in these partitions, and must not be set back when they return.
+    control.forget(control.seeksIn(partitionsOf(assignment.generation.topics)))
   }
 
-  async #starts (generation: Generation, present: TopicIds): Promise<PartitionStart[]> {
-    const committed = new Map((await this.#member.offsets(generation)).map(({ topic, partition, offset }) => [`${topic}/${partition}`, offset]))
+  async #starts (generation: Generation, offsets: AssignmentOffsets, present: TopicIds): Promise<PartitionStart[]> {
+    const committed = await offsets.load()
     const { start, wholeTopics = [] } = this.#options
     const partitions = partitionsOf(generation.topics)
     const isWhole = ({ topic, partition }: AssignedPartition): boolean => {
       const known = this.#known.get(topic)!
       return wholeTopics.includes(topic) || present.get(topic) !== idOf(known) || partition >= known.partitions.length
     }
-    const atEnd = start === 'earliest' ? [] : partitions.filter(one => !committed.has(`${one.topic}/${one.partition}`) && !isWhole(one))
+    const atEnd = start === 'earliest' ? [] : partitions.filter(one => !committed.has(partitionName(one)) && !isWhole(one))
     if (atEnd.length > 0) {
       // Whoever reads next has to begin here too, or it would miss what comes meanwhile.
       const ends = await this.#ends(atEnd)
       await this.#member.commit(generation, ends)
-      for (const { topic, partition, offset } of ends) committed.set(`${topic}/${partition}`, offset)
+      for (const next of ends) committed.set(partitionName(next), next)
     }
-    return partitions.map(({ topic, partition }) => ({ topic, partition, from: committed.get(`${topic}/${partition}`) }))
+    return partitions.map(one => ({ ...one, from: committed.get(partitionName(one))?.offset }))
   }
 
   async #ends (partitions: readonly AssignedPartition[]): Promise<NextOffset[]> {
@@ -195,6 +264,3 @@ export class ConsumerLoop {
 
 /** A topic that was made anew needs a generation of its own: it has other offsets, and may have other partitions. */
 const hasNewTopic = ({ topicIds }: Generation, present: TopicIds): boolean => [...present].some(([name, id]) => topicIds.get(name) !== id)
-
-/** Work that was told to come to an end may say so. */
-const isAbort = (error: unknown): boolean => error instanceof Error && error.name === 'AbortError'

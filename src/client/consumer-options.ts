@@ -1,9 +1,11 @@
 /** What consumers of groups can be told, and how wrong values are refused. */
-import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
+import { allowedDuration, type CallOptions, type Duration, durationMs, optionsProblem } from './arguments.ts'
 import type { AssignedTopic } from './assignment.ts'
+import { guarded } from './callbacks.ts'
 import type { ConsumerLoopOptions } from './consumer-loop.ts'
 import { invalidArgument } from './error.ts'
 import type { Isolation } from './isolation.ts'
+import { PartitionControl } from './partition-control.ts'
 import { portedOptions, portedToGroup } from './ported-options.ts'
 import type { TransactionIdOptions } from './producer-options.ts'
 
@@ -21,6 +23,11 @@ export interface GroupOptions {
   readonly retries?: number | undefined
   /** After so long without a sign of life from this consumer, others get its partitions; 30 s by default. */
   readonly sessionTimeout?: Duration | undefined
+  /**
+   * How long the group waits for this consumer's running handlers when it divides the partitions again; 60 s by default.
+   * Set it above the time of the slowest handler.
+   */
+  readonly rebalanceTimeout?: Duration | undefined
   /** Called with each failure after which the consumer goes on; by default the process gets a warning. */
   readonly onError?: ((error: unknown) => void) | undefined
   /**
@@ -48,21 +55,26 @@ export interface TransactionalConsumerOptions extends GroupOptions, TransactionI
   readonly transactionalId?: string | undefined
 }
 
-const groupOptionNames = ['group', 'topics', 'start', 'maxMessages', 'retries', 'sessionTimeout', 'onError', 'onAssigned', 'onRevoked'] as const satisfies ReadonlyArray<keyof GroupOptions>
+const groupOptionNames = [
+  'group', 'topics', 'start', 'maxMessages', 'retries', 'sessionTimeout', 'rebalanceTimeout', 'onError', 'onAssigned', 'onRevoked'
+] as const satisfies ReadonlyArray<keyof GroupOptions>
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
 const usualMessagesMax = 1000
 const usualRetries = 5
 const usualSessionMs = 30_000
+export const usualRebalanceMs = 60_000
+/** The protocol has 32 bits for these timeouts. */
+const timeoutMsMax = 2 ** 31 - 1
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function loopOptions (given: GroupOptions, moreNames: readonly string[], isolation: Isolation = 'read-committed', rebalanceMs: number): ConsumerLoopOptions {
+export function loopOptions (given: GroupOptions, moreNames: readonly string[], isolation: Isolation = 'read-committed', rebalanceMs = usualRebalanceMs): ConsumerLoopOptions {
   if (typeof given !== 'object' || given === null) throw invalidArgument('options', given, "an object such as { group: 'billing', topics: ['orders'] }")
   const options = portedOptions(given, portedToGroup)
   const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])
   if (problem !== undefined) throw problem
   const { group, topics, start = 'earliest', maxMessages = usualMessagesMax, retries = usualRetries, sessionTimeout = usualSessionMs, onAssigned, onRevoked } = options
   const warn = (error: unknown): void => process.emitWarning(`group ${group} goes on after a failure: ${String(error)}`, 'RingMQWarning')
-  const { onError = warn } = options
+  const { onError = warn, rebalanceTimeout = rebalanceMs } = options
   if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
   if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
   if (start !== 'earliest' && start !== 'latest') throw invalidArgument('start', start, 'earliest or latest')
@@ -72,8 +84,6 @@ export function loopOptions (given: GroupOptions, moreNames: readonly string[], 
   for (const [name, value] of Object.entries({ onError, onAssigned, onRevoked })) {
     if (value !== undefined && typeof value !== 'function') throw invalidArgument(name, value, 'a function')
   }
-  const sessionMs = durationMs(sessionTimeout)
-  if (sessionMs === undefined || sessionMs < 1) throw invalidArgument('sessionTimeout', sessionTimeout, allowedDuration)
   return {
     group,
     topics: [...new Set(topics)],
@@ -82,12 +92,26 @@ export function loopOptions (given: GroupOptions, moreNames: readonly string[], 
     start,
     messagesMax: maxMessages,
     retries,
-    sessionMs,
-    rebalanceMs,
-    onError,
+    commits: true,
+    control: new PartitionControl(),
+    sessionMs: timeoutMsOf('sessionTimeout', sessionTimeout),
+    rebalanceMs: timeoutMsOf('rebalanceTimeout', rebalanceTimeout),
+    onError: guarded(onError),
     onAssigned: async ({ generation }) => await onAssigned?.(generation.topics),
     onRevoked: async ({ generation }) => await onRevoked?.(generation.topics)
   }
+}
+
+function timeoutMsOf (name: string, timeout: Duration): number {
+  const ms = durationMs(timeout)
+  if (ms === undefined || ms < 1 || ms > timeoutMsMax) throw invalidArgument(name, timeout, `${allowedDuration}; at most 24d`)
+  return ms
+}
+
+export function checkCall (work: unknown, options: CallOptions, moreNames: readonly string[] = []): void {
+  if (typeof work !== 'function') throw invalidArgument('work', work, 'a function that is given messages')
+  const problem = optionsProblem(options, ['signal', ...moreNames])
+  if (problem !== undefined) throw problem
 }
 
 export function requireWhole (name: string, value: unknown, least: number): void {

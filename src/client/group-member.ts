@@ -4,12 +4,12 @@
  * ```
  *  join -> JoinGroup: waits for the other members -> the leader divides the partitions -> SyncGroup -> heartbeats … over -> join again
  * ```
+ *
+ * Heartbeats go on when a generation is over, until the member joins again or leaves: its handlers may still be running.
  */
 import { setTimeout } from 'node:timers/promises'
-import { systemClock } from '../base/clock.ts'
 import { ErrorCode } from '../base/error-code.ts'
 import { apiVersions } from '../protocol/apis/api-versions.ts'
-import { heartbeat } from '../protocol/apis/heartbeat.ts'
 import { joinGroup } from '../protocol/apis/join-group.ts'
 import { leaveGroup } from '../protocol/apis/leave-group.ts'
 import { offsetCommit } from '../protocol/apis/offset-commit.ts'
@@ -18,10 +18,13 @@ import { syncGroup } from '../protocol/apis/sync-group.ts'
 import type { ResponseToRead } from '../protocol/api.ts'
 import { type AssignedTopic, assignedTopics, assignmentBytes, subscribedTopics, subscriptionBytes } from './assignment.ts'
 import { BrokerError, check } from './broker-error.ts'
-import type { Cluster, TopicInfo } from './cluster.ts'
+import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { Coordinator, coordinatorOf } from './coordinator.ts'
+import { isRetriable, retrying } from './deadlines.ts'
+import { GroupSession, type Watched } from './group-session.ts'
 import { assignRanges } from './range-assignor.ts'
+import { untilAborted } from './timers.ts'
 import { deletedTopics, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
 import { traceCommit } from './tracing.ts'
 import type { NextOffset } from './transaction-session.ts'
@@ -35,6 +38,8 @@ export interface GroupMemberOptions {
   readonly sessionMs: number
   /** How long the others wait for it when a new generation begins. */
   readonly rebalanceMs: number
+  /** Told when the member loses its session. It never throws. */
+  readonly onError: (error: unknown) => void
 }
 
 export interface Generation {
@@ -47,9 +52,10 @@ export interface Generation {
   readonly topicIds: TopicIds
   /** Aborted as soon as the member has to join again. */
   readonly over: AbortSignal
+  /** Aborted when the group has gone on without the member, and refuses its commits. */
+  readonly lost: AbortSignal
 }
 
-interface Watched { readonly topics: readonly string[], readonly partitionCount: number }
 interface Joined {
   readonly generation: number
   readonly topics: readonly AssignedTopic[]
@@ -59,24 +65,23 @@ interface Joined {
 }
 
 const protocol = { type: 'consumer', assignor: 'range' }
-const heartbeatsASession = 10
 /** How often to look whether a coordinator that has not answered yet still is the coordinator. */
 const moveCheckMs = 5000
-/** How often the leader looks whether a topic has got more partitions. */
-const growthCheckMs = 30_000
+/** A member that stops does not wait longer for its coordinator: its session ends by itself. */
+const leaveMsMax = 5000
 const rejoinPauseMs = 100
 const commitVersions = { byName: 8, byId: 10 }
 /** The member has lost its partitions, or is about to. */
 const generationErrors: ReadonlySet<string> = new Set(['REBALANCE_IN_PROGRESS', 'ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID'])
 
-export const isGenerationError = (error: unknown): boolean => error instanceof BrokerError && generationErrors.has(error.code)
+export const isGenerationError = (error: unknown): error is BrokerError => error instanceof BrokerError && generationErrors.has(error.code)
 
 export class GroupMember {
   readonly #cluster: Cluster
   readonly #options: GroupMemberOptions
   readonly #coordinator: Coordinator
   #memberId = ''
-  #over = new AbortController()
+  #session: GroupSession | undefined
   /** Whether the broker at the other end takes commits by topic id. */
   readonly #takesIds = new WeakMap<Connection, boolean>()
 
@@ -88,18 +93,19 @@ export class GroupMember {
 
   /** Resolves when the next generation begins, which can take as long as other members work; undefined at the signal. */
   async join (stop: AbortSignal): Promise<Generation | undefined> {
-    this.#over.abort()
+    this.#session?.end()
     while (!stop.aborted) {
       try {
-        const joined = await this.#coordinator.ask(async (_connection, { id }) => await this.#joinAt(id, stop))
-        const over = this.#over = new AbortController()
+        const joined = await untilAborted(this.#joinAtCoordinator(stop), stop)
+        if (joined === undefined) break
         const { group, instanceId } = this.#options
-        const generation = { group, memberId: this.#memberId, instanceId: instanceId ?? undefined, generation: joined.generation, topics: joined.topics, topicIds: joined.topicIds, over: over.signal }
-        this.#stayAlive(generation.generation, joined.watched, over).catch(() => {}) // it ends with the generation
-        return generation
+        const { generation, topics, topicIds, watched } = joined
+        const name = { group, memberId: this.#memberId, instanceId: instanceId ?? undefined, generation }
+        const { over, lost } = this.#session = new GroupSession(this.#cluster, name, watched, this.#options)
+        return { ...name, topics, topicIds, over, lost }
       } catch (error) {
         if (stop.aborted) break
-        if (!(error instanceof BrokerError) || !(isGenerationError(error) || error.code === 'MEMBER_ID_REQUIRED')) throw error
+        if (!(error instanceof BrokerError) || !(generationErrors.has(error.code) || error.code === 'MEMBER_ID_REQUIRED')) throw error
         if (error.code === 'UNKNOWN_MEMBER_ID') this.#memberId = ''
         if (error.code !== 'MEMBER_ID_REQUIRED') await setTimeout(rejoinPauseMs)
       }
@@ -107,13 +113,29 @@ export class GroupMember {
     return undefined
   }
 
+  /** Ends the present generation, as a request was refused with an error for which {@link isGenerationError} holds. */
+  lose (refusal: BrokerError): void {
+    this.#session?.lose(refusal)
+  }
+
+  /** Only the lookups end at the deadline of a retry: a join that was abandoned would go on beside the next one. */
+  async #joinAtCoordinator (stop: AbortSignal): Promise<Joined> {
+    const cluster = this.#cluster
+    return await retrying(cluster.timeoutMs, async inTime => {
+      const { id } = await inTime(coordinatorOf(cluster, 'group', this.#options.group))
+      await inTime(cluster.brokers()) // it may have joined since these were asked for
+      return await this.#joinAt(id, stop)
+    }, error => !stop.aborted && isRetriable(error))
+  }
+
   /** The answers wait for other members: so this has a connection of its own. */
   async #joinAt (node: number, stop: AbortSignal): Promise<Joined> {
-    const connection = await this.#cluster.openTo(node, 0)
+    const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.answerMs)
     const moved = new AbortController()
     const close = (): void => connection.close()
     stop.addEventListener('abort', close, { once: true })
     try {
+      stop.throwIfAborted()
       return await Promise.race([this.#joinOver(connection), this.#untilMoved(node, moved.signal)])
     } finally {
       stop.removeEventListener('abort', close)
@@ -155,28 +177,7 @@ export class GroupMember {
     const assigned = assignRanges(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
     return {
       assignments: Array.from(assigned, ([memberId, topics]) => ({ memberId, assignment: assignmentBytes(topics) })),
-      watched: { topics: names, partitionCount: countPartitions(topics) }
-    }
-  }
-
-  async #stayAlive (generationId: number, watched: Watched | undefined, over: AbortController): Promise<void> {
-    const { group: groupId, instanceId: groupInstanceId, sessionMs } = this.#options
-    let lookAtMs = systemClock.monotonicMs() + growthCheckMs
-    for (;;) {
-      await setTimeout(sessionMs / heartbeatsASession, undefined, { signal: over.signal })
-      try {
-        await this.#coordinator.ask(async connection => {
-          check((await connection.ask(heartbeat, 4, { groupId, generationId, memberId: this.#memberId, groupInstanceId })).errorCode)
-        }, sessionMs)
-      } catch (error) {
-        // Whoever cannot be reached is asked again, and tells then whether the member still counts.
-        if (error instanceof BrokerError && !error.canRetry) over.abort()
-      }
-      if (watched !== undefined && systemClock.monotonicMs() >= lookAtMs) {
-        lookAtMs = systemClock.monotonicMs() + growthCheckMs
-        const topics = await this.#cluster.existingTopics(watched.topics).catch(() => undefined)
-        if (topics !== undefined && countPartitions(topics) !== watched.partitionCount) over.abort()
-      }
+      watched: { topics: names, partitionCount: topics.flatMap(({ partitions }) => partitions).length }
     }
   }
 
@@ -228,11 +229,11 @@ export class GroupMember {
 
   /** The others get its partitions at once. If the coordinator cannot be told, they get them when the session ends. */
   async leave (): Promise<void> {
-    this.#over.abort()
+    this.#session?.end()
     if (this.#memberId === '') return
-    const members = [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }]
-    await this.#coordinator.ask(async connection => await connection.ask(leaveGroup, 4, { groupId: this.#options.group, members }), this.#cluster.answerMs).catch(() => {})
+    const request = { groupId: this.#options.group, members: [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }] }
+    const timeoutMs = Math.min(this.#cluster.answerMs, leaveMsMax)
+    const left = this.#coordinator.ask(async connection => check((await connection.ask(leaveGroup, 4, request)).errorCode), timeoutMs)
+    await untilAborted(left.catch(() => {}), AbortSignal.timeout(timeoutMs))
   }
 }
-
-const countPartitions = (topics: readonly TopicInfo[]): number => topics.reduce((sum, { partitions }) => sum + partitions.length, 0)

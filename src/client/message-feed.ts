@@ -1,7 +1,9 @@
 /** The messages of partitions as they arrive, in order within each: one by one, or in portions that a consumer works on at once. */
 import type { AssignedPartition } from './assignment.ts'
+import type { Cluster } from './cluster.ts'
 import type { ReceivedMessage } from './fetched-messages.ts'
-import { PartitionFetcher, type Source } from './partition-fetcher.ts'
+import { FinishedOffsets } from './finished-offsets.ts'
+import { type FetcherOptions, PartitionFetcher, type PartitionStart, type Source } from './partition-fetcher.ts'
 import type { NextOffset } from './transaction-session.ts'
 
 /** A message, as consumers and readers get it. Keys and values are bytes: `String(value)` makes text. */
@@ -26,6 +28,13 @@ export interface Portion {
 export class MessageFeed extends PartitionFetcher {
   /** What messages were taken from since the last portion. */
   readonly #touched = new Set<Source>()
+  readonly #finished: FinishedOffsets
+
+  /** @param finished  are skipped */
+  constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions, finished = new FinishedOffsets()) {
+    super(cluster, starts, options)
+    this.#finished = finished
+  }
 
   /** The next message that is at hand. @throws what the reading failed with */
   next (): ConsumedMessage | undefined {
@@ -35,7 +44,9 @@ export class MessageFeed extends PartitionFetcher {
       this.#touched.add(source)
       if (done !== true) {
         source.position = value.offset + 1
-        return messageOf(source, value)
+        const message = messageOf(source, value)
+        if (this.#finished.isEmpty || !this.#finished.has(message)) return message
+        continue
       }
       // Behind the last message there may be markers of transactions.
       source.position = chunk.end

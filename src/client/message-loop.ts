@@ -7,8 +7,9 @@
  * ```
  */
 import type { Reading, ReadingWork } from './consumer-loop.ts'
+import type { EventLoopTurns } from './event-loop-turns.ts'
 import type { ConsumedMessage, Portion } from './message-feed.ts'
-import { OffsetProgress, type ProgressOptions, type TrackedMessage } from './offset-progress.ts'
+import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import type { Offer, Pull } from './pull.ts'
 
 /** What a loop may go through, until the partitions are wanted by others. */
@@ -20,15 +21,17 @@ export interface LoopPortion {
 
 export class LoopWork implements ReadingWork {
   readonly progress: OffsetProgress
+  readonly turns: EventLoopTurns
   /** As the signal of the reading, which costs more than a message to ask. */
   isOver = false
   readonly #over: AbortSignal
   readonly #offer: Offer<LoopPortion>
 
-  constructor (reading: Reading, options: ProgressOptions, offer: Offer<LoopPortion>) {
+  constructor (reading: Reading, offer: Offer<LoopPortion>) {
     this.#over = reading.over
     this.#over.addEventListener('abort', () => { this.isOver = true }, { once: true })
-    this.progress = new OffsetProgress(reading, options)
+    this.progress = new OffsetProgress(reading, Infinity)
+    this.turns = reading.turns
     this.#offer = offer
   }
 
@@ -55,6 +58,10 @@ export class MessageLoop {
 
   /** The next message, if it is at hand: promises cost more than messages. */
   ready (): ConsumedMessage | undefined {
+    return this.#portion === undefined || this.#portion.work.turns.isDue() ? undefined : this.#advance()
+  }
+
+  #advance (): ConsumedMessage | undefined {
     if (this.#portion === undefined) return undefined
     const { messages, work } = this.#portion
     if (this.#at >= 0) work.progress.done(messages[this.#at]!)
@@ -65,9 +72,10 @@ export class MessageLoop {
 
   /** undefined: there are no more. */
   async next (): Promise<ConsumedMessage | undefined> {
+    if (this.#portion?.work.turns.isDue() === true) await this.#portion.work.turns.next()
     while (this.#asking !== undefined) await this.#asking // somebody asks for several at once
     for (;;) {
-      const message = this.ready()
+      const message = this.#advance()
       if (message !== undefined) return message
       this.#asking = this.#pull.take()
       try {

@@ -6,9 +6,9 @@
  *              ^ committed up to here: whoever comes next begins with it
  * ```
  */
-import { setTimeout } from 'node:timers/promises'
 import type { Reading } from './consumer-loop.ts'
 import type { ConsumedMessage, Portion } from './message-feed.ts'
+import { sleep } from './timers.ts'
 
 export interface TrackedMessage {
   readonly message: ConsumedMessage
@@ -33,27 +33,22 @@ interface PartitionProgress {
   isPaused: boolean
 }
 
-export interface ProgressOptions {
-  /** From so many messages on behind the first that is not done a partition is paused. */
-  readonly aheadMax: number
-  /** false: the program does it. */
-  readonly commits: boolean
-}
-
 /** Requests cost brokers something: progress is gathered for so long. */
 const gatherMs = 100
 
 export class OffsetProgress {
   readonly #reading: Reading
-  readonly #options: ProgressOptions
+  readonly #aheadMax: number
   readonly #partitions = new Map<string, PartitionProgress>()
   /** Those that have come further since the last commit. */
   readonly #moved = new Set<PartitionProgress>()
   #committing: Promise<void> | undefined
+  #isFinished = false
 
-  constructor (reading: Reading, options: ProgressOptions) {
+  /** @param aheadMax  a partition is paused when so many messages follow the first that is not done */
+  constructor (reading: Reading, aheadMax: number) {
     this.#reading = reading
-    this.#options = options
+    this.#aheadMax = aheadMax
   }
 
   add ({ messages, next }: Portion): TrackedMessage[] {
@@ -79,6 +74,7 @@ export class OffsetProgress {
   }
 
   done (tracked: TrackedMessage): void {
+    if (this.#isFinished) return // the handler was abandoned
     tracked.isDone = true
     const { partition } = tracked
     if (partition.first !== tracked) return
@@ -89,7 +85,10 @@ export class OffsetProgress {
     }
     if (partition.first === undefined) partition.last = undefined
     if (partition.isPaused) this.#pace(partition)
-    if (!this.#options.commits) return
+    this.#commitSoon(partition)
+  }
+
+  #commitSoon (partition: PartitionProgress): void {
     this.#moved.add(partition)
     if (this.#committing === undefined) {
       this.#committing = this.#commitAll()
@@ -100,28 +99,36 @@ export class OffsetProgress {
   #pace (partition: PartitionProgress): void {
     const ahead = partition.first === undefined ? 0 : partition.count - partition.first.number
     const { feed } = this.#reading
-    if (!partition.isPaused && ahead >= this.#options.aheadMax) {
+    if (!partition.isPaused && ahead >= this.#aheadMax) {
       partition.isPaused = true
       feed.pause(partition)
-    } else if (partition.isPaused && ahead <= this.#options.aheadMax / 2) {
+    } else if (partition.isPaused && ahead <= this.#aheadMax / 2) {
       partition.isPaused = false
       feed.resume(partition)
     }
   }
 
   async #commitAll (): Promise<void> {
-    const { member, generation, over } = this.#reading
+    const { offsets, over } = this.#reading
     while (this.#moved.size > 0) {
-      if (!over.aborted) await setTimeout(gatherMs, undefined, { signal: over }).catch(() => {})
-      const offsets = Array.from(this.#moved, ({ topic, partition, first, end }) => ({ topic, partition, offset: first?.message.offset ?? end }))
+      await sleep(gatherMs, over)
+      const next = Array.from(this.#moved, ({ topic, partition, first, end }) => ({ topic, partition, offset: first?.message.offset ?? end }))
       this.#moved.clear()
-      await member.commit(generation, offsets)
+      await offsets.advance(next)
     }
     this.#committing = undefined
   }
 
-  /** Resolves when all progress is committed. */
+  /** Resolves when all progress is committed, also that of messages behind one that is not done. */
   async finish (): Promise<void> {
+    this.#isFinished = true
+    for (const partition of this.#partitions.values()) {
+      for (let tracked = partition.first; tracked !== undefined; tracked = tracked.next) {
+        if (!tracked.isDone) continue
+        this.#reading.offsets.finished.add(tracked.message)
+        this.#commitSoon(partition)
+      }
+    }
     await this.#committing
   }
 }

@@ -12,7 +12,7 @@ import type { BatchSettings } from './producer-options.ts'
 import { endOf, messagesIn, readBatches } from './topic-reader.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 import { traceCommit } from './tracing.ts'
-import { produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
+import { type NextOffset, produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
 import { produceBatch } from './wire.ts'
 
 const allReplicas = -1
@@ -157,10 +157,10 @@ export class OpenTransaction implements Transaction {
   }
 }
 
-function checkedOffset ({ topic, partition, offset }: OffsetToCommit): { topic: string, partition: number, offset: number } {
+function checkedOffset ({ topic, partition, offset, metadata }: OffsetToCommit & Pick<NextOffset, 'metadata'>): NextOffset {
   const next = Number(offset)
   if (typeof topic !== 'string' || topic === '') throw invalidArgument('topic', topic, 'the name of a topic')
   if (!Number.isInteger(partition) || partition < 0) throw invalidArgument('partition', partition, 'the number of a partition')
   if (typeof offset === 'string' || !Number.isSafeInteger(next) || next < 0) throw invalidArgument('offset', offset, 'that of the first message that is still to be read, as a number')
-  return { topic, partition, offset: next }
+  return { topic, partition, offset: next, metadata: typeof metadata === 'string' ? metadata : undefined }
 }

@@ -5,28 +5,21 @@
  *  portion -> a sequence for each partition or key: one message of it at a time -> done: its offset counts
  * ```
  */
-import type { Reading, ReadingWork } from './consumer-loop.ts'
+import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import type { ConsumedMessage, Portion } from './message-feed.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import { FinalFailure, Patience, type PatienceOptions } from './patience.ts'
+import { untilAborted } from './timers.ts'
 
 export interface OrderOptions {
   /** Most messages under way. */
   readonly concurrency: number
   readonly orderBy: 'partition' | 'key'
-  /** false: the program commits offsets. */
-  readonly commits: boolean
 }
 
 export interface OrderedWorkOptions extends OrderOptions, PatienceOptions {
   /** Most messages that are taken at once. */
   readonly messagesMax: number
-}
-
-/** What `consumer.forEach` tells the work. */
-export interface WorkContext {
-  /** Aborted when the work should come to an end: others want the partitions, or the consumer stops. */
-  readonly signal: AbortSignal
 }
 
 /** The work of `consumer.forEach`: the message counts as done when it resolves. */
@@ -42,7 +35,6 @@ export class OrderedWork implements ReadingWork {
   readonly #options: OrderedWorkOptions
   readonly #work: MessageWorker
   readonly #progress: OffsetProgress
-  readonly #context: WorkContext
   /** Those with messages that wait or are under way. */
   readonly #sequences = new Map<string, Sequence>()
   /** Those whose next message may begin. */
@@ -56,8 +48,7 @@ export class OrderedWork implements ReadingWork {
     this.#reading = reading
     this.#options = options
     this.#work = work
-    this.#progress = new OffsetProgress(reading, { aheadMax: Math.max(options.messagesMax, 2 * options.concurrency), commits: options.commits })
-    this.#context = { signal: reading.over }
+    this.#progress = new OffsetProgress(reading, Math.max(options.messagesMax, 2 * options.concurrency))
     reading.over.addEventListener('abort', () => { this.#isOver = true }, { once: true })
   }
 
@@ -83,11 +74,14 @@ export class OrderedWork implements ReadingWork {
 
   /** As long as something is ready. */
   async #workOn (): Promise<void> {
+    const { context, turns } = this.#reading
     this.#workers++
-    for (let sequence = this.#ready.shift(); sequence !== undefined && !this.#isOver; sequence = this.#ready.shift()) {
+    for (let sequence = this.#ready.shift(); sequence !== undefined; sequence = this.#ready.shift()) {
+      while (turns.isDue()) await turns.next()
+      if (this.#isOver) break
       const tracked = sequence.waiting.shift()!
       try {
-        await this.#work(tracked.message, this.#context)
+        await this.#work(tracked.message, context)
       } catch (error) {
         if (!await this.#repeat(tracked.message, error)) break // what follows it has to wait, and the reading ends
       }
@@ -100,7 +94,7 @@ export class OrderedWork implements ReadingWork {
 
   /** Returns true when the work for the message has succeeded after all. */
   async #repeat (message: ConsumedMessage, error: unknown): Promise<boolean> {
-    const { over, feed } = this.#reading
+    const { over, feed, context } = this.#reading
     const patience = new Patience(this.#options)
     while (!over.aborted) {
       try {
@@ -111,17 +105,18 @@ export class OrderedWork implements ReadingWork {
       }
       if (over.aborted) return false
       try {
-        await this.#work(message, this.#context)
+        await this.#work(message, context)
         return true
       } catch (again) {
         error = again
       }
     }
+    if (error !== context.signal.reason) patience.excuse(error)
     return false
   }
 
   async finish (): Promise<void> {
-    if (this.#workers > 0) await new Promise<void>(resolve => { this.#whenIdle = resolve })
+    if (this.#workers > 0) await untilAborted(new Promise<void>(resolve => { this.#whenIdle = resolve }), this.#reading.expired)
     await this.#progress.finish()
   }
 }

@@ -140,7 +140,7 @@ export class Reader implements AsyncIterable<ConsumedMessage> {
   }
 }
 
-function startOf (from: ReadFrom): number | Place {
+export function startOf (from: ReadFrom): number | Place {
   if (from === 'earliest' || from === 'latest') return from
   if (typeof from === 'object' && from !== null && optionsProblem(from, ['offset', 'time']) === undefined) {
     if ('time' in from && !('offset' in from)) return { time: requireMoment('time', from.time) }

@@ -1,9 +1,11 @@
 /** The client that programs make. It is small: what it needs is loaded by the first call. */
+import { setImmediate } from 'node:timers/promises'
 import { Admin } from './admin.ts'
 import { clusterAt, type RingMQOptions } from './cluster-at.ts'
 import type { ClusterOptions } from './cluster.ts'
-import { Consumer, TransactionalConsumer } from './consumer.ts'
+import { Consumer } from './consumer.ts'
 import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer-options.ts'
+import { type CloseOptions, Runs } from './runs.ts'
 import { DelayedProducer } from './delayed-producer.ts'
 import { RingMQError } from './error.ts'
 import type { OpenClient } from './open-client.ts'
@@ -15,6 +17,7 @@ import { Reader, type ReaderOptions } from './reader.ts'
 import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
 import { type TransactionOptions, TransactionProducer } from './transaction-producer.ts'
+import { TransactionalConsumer } from './transactional-consumer.ts'
 
 /** A program needs few of them: each id is remembered by the cluster for days. */
 const producersMax = 1000
@@ -34,7 +37,20 @@ export class RingMQ {
   /** By their settings, the oldest first. */
   readonly #orderedProducers = new Map<string, OrderedProducer>()
   #opened: Promise<OpenClient> | undefined
-  #isClosed = false
+  /** Resolves when all calls that have waited for the client's modules are admitted. */
+  #admitted: Promise<unknown> | undefined
+  readonly #runs: Runs = new Runs('client', undefined, {
+    drain: async () => {
+      await this.#admitted
+      await this.#runs.finishHandlers()
+      await (await this.#opened)?.admission.close()
+    },
+    release: async () => {
+      const opened = await this.#opened
+      opened?.admission.close() // after a timeout the calls are not waited for: they fail with their connections
+      opened?.router.cluster.close()
+    }
+  })
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: RingMQOptions) {
@@ -110,7 +126,7 @@ export class RingMQ {
    * await client.consumer({ group: 'mails', topics: ['orders'] }).run(async messages => { for (const { value } of messages) await sendMail(value) })
    */
   consumer (options: ConsumerOptions): Consumer {
-    return new Consumer(options, async () => await this.#open())
+    return new Consumer(options, this.#runs, async () => await this.#open())
   }
 
   /**
@@ -130,7 +146,7 @@ export class RingMQ {
    * await consumer.run((messages, tx) => { for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
    */
   transactionalConsumer (options: TransactionalConsumerOptions): TransactionalConsumer {
-    return new TransactionalConsumer(options, async () => await this.#open())
+    return new TransactionalConsumer(options, this.#runs, async () => await this.#open())
   }
 
   /**
@@ -141,7 +157,7 @@ export class RingMQ {
    * await consumer.run(async ({ value }) => { await sendMail(value) })
    */
   retryingConsumer (options: RetryingConsumerOptions): RetryingConsumer {
-    return new RetryingConsumer(options, async () => await this.#open())
+    return new RetryingConsumer(options, this.#runs, async () => await this.#open())
   }
 
   /**
@@ -156,12 +172,14 @@ export class RingMQ {
     return new DeadLetters(options, async () => await this.#open())
   }
 
-  /** Waits for the answers to all calls, lets consumers finish what they work on, and ends the connections. Further calls fail with the code `CLOSED`. */
-  async close (): Promise<void> {
-    this.#isClosed = true
-    const opened = await this.#opened
-    await opened?.admission.close()
-    opened?.router.cluster.close()
+  /**
+   * Drains the consumers, whose running handlers can still use the client, then waits for the responses to all calls, and
+   * ends the connections. Later calls fail with the code `CLOSED`. It may be called again, and from within a handler.
+   *
+   * @example process.once('SIGTERM', () => client.close({ timeout: '25s' }))
+   */
+  async close (options?: CloseOptions): Promise<void> {
+    await this.#runs.close(options)
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
@@ -169,8 +187,9 @@ export class RingMQ {
   }
 
   async #open (): Promise<OpenClient> {
-    if (this.#isClosed) throw new RingMQError('CLOSED', 'the client was closed')
-    this.#opened ??= import('./open-client.ts').then(({ openClient }) => openClient(this.#cluster))
+    if (this.#runs.isDrained) throw new RingMQError('CLOSED', 'the client was closed')
+    this.#opened ??= import('./open-client.ts').then(({ openClient }) => openClient(this.#cluster, this.#runs))
+    this.#admitted = Promise.allSettled([this.#opened]).then(async () => await setImmediate())
     return await this.#opened
   }
 }

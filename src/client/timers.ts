@@ -25,3 +25,16 @@ export async function sleep (ms: number, signal?: AbortSignal): Promise<void> {
     signal?.addEventListener('abort', end)
   })
 }
+
+/** Settles as `work` does, or resolves with undefined as soon as the signal is aborted. The work goes on, unobserved. */
+export async function untilAborted<T> (work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  const { promise: aborted, resolve } = Promise.withResolvers<undefined>()
+  const end = (): void => resolve(undefined)
+  if (signal.aborted) end()
+  else signal.addEventListener('abort', end)
+  try {
+    return await Promise.race([work, aborted])
+  } finally {
+    signal.removeEventListener('abort', end)
+  }
+}

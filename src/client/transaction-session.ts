@@ -182,7 +182,7 @@ export class TransactionSession {
       await this.#coordinator.ask(async connection => check((await connection.ask(addOffsetsToTxn, 3, { transactionalId, producerId, producerEpoch, groupId })).errorCode))
     }
     const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
-      name, partitions: same.map(({ partition, offset }) => ({ index: partition, committedOffset: offset, committedMetadata: '' }))
+      name, partitions: same.map(({ partition, offset, metadata = '' }) => ({ index: partition, committedOffset: offset, committedMetadata: metadata }))
     }))
     const request = { transactionalId, groupId, producerId, producerEpoch, generationIdOrMemberEpoch: generation, memberId, groupInstanceId: instanceId ?? null, topics }
     let unknownSinceMs: number | undefined

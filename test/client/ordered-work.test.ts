@@ -1,5 +1,8 @@
 /** Work that takes random times and fails at random, without brokers: what stays in order, how much is under way, and what is committed when. */
 import t from 'tap'
+import { AssignmentOffsets } from '../../src/client/assignment-offsets.ts'
+import { EventLoopTurns } from '../../src/client/event-loop-turns.ts'
+import { FinishedOffsets } from '../../src/client/finished-offsets.ts'
 import type { Generation, GroupMember } from '../../src/client/group-member.ts'
 import type { ConsumedMessage, MessageFeed } from '../../src/client/message-feed.ts'
 import { OrderedWork } from '../../src/client/ordered-work.ts'
@@ -41,7 +44,12 @@ t.test('whatever the messages take', async t => {
     } as unknown as MessageFeed
     const underWay = new Map<string, number>()
     const begun = new Map<string, number>()
-    const work = new OrderedWork({ generation: {} as Generation, member, feed, over: over.signal }, { concurrency, orderBy, commits: true, messagesMax: 1000, retries: 0, onError: () => {} }, async message => {
+    const generation = {} as Generation
+    const never = new AbortController().signal
+    const offsets = new AssignmentOffsets(member, generation, { commits: true, onError: () => {} }, never)
+    const context = { signal: over.signal, abandoned: never }
+    const reading = { generation, member, feed, offsets, context, turns: new EventLoopTurns(), over: over.signal, expired: never }
+    const work = new OrderedWork(reading, { concurrency, orderBy, messagesMax: 1000, retries: 0, onError: () => {} }, async message => {
       const name = orderBy === 'partition' ? String(message.partition) : `${message.partition} ${String(message.key ?? message.offset)}`
       if (underWay.has(name)) throw new Error('two that belong together are under way')
       if (message.offset < (begun.get(name) ?? 0)) throw new Error('the order is wrong')
@@ -61,12 +69,15 @@ t.test('whatever the messages take', async t => {
     over.abort()
     await work.finish()
     t.equal(underWay.size, 0)
-    const last = new Map(commits.flat().map(({ partition, offset }) => [partition, offset]))
+    const last = new Map(commits.flat().map(next => [next.partition, next]))
+    const finished = new FinishedOffsets(last.values())
     for (const partition of new Set(messages.map(({ partition }) => partition))) {
       const own = messages.filter(message => message.partition === partition)
       const first = own.find(message => !done.has(message))
-      const expected = first === own[0] ? undefined : first?.offset ?? own.at(-1)!.offset + 2
-      t.equal(last.get(partition), expected, 'all that is done up to the first that is not')
+      const expected = !own.some(message => done.has(message)) ? undefined : first?.offset ?? own.at(-1)!.offset + 2
+      t.equal(last.get(partition)?.offset, expected, 'all that is done up to the first that is not')
+      const behind = own.filter(({ offset }) => offset >= (expected ?? 0))
+      t.same(behind.map(message => finished.has(message)), behind.map(message => done.has(message)), 'and exactly what is done behind it')
     }
   }), { numRuns: 200 })
 })

@@ -145,7 +145,7 @@ t.test('one broker that has not heard of a topic does not decide about its offse
   const { broker, raw } = await openNumbers(t)
   const cluster = new Cluster({ brokers: [{ host: '127.0.0.1', port: broker.port }], timeoutMs: 30_000 })
   t.teardown(() => cluster.close())
-  const member = new GroupMember(cluster, { group: group.group, topics: ['numbers'], instanceId: null, sessionMs: 30_000, rebalanceMs: 30_000 })
+  const member = new GroupMember(cluster, { group: group.group, topics: ['numbers'], instanceId: null, sessionMs: 30_000, rebalanceMs: 30_000, onError: () => {} })
   const generation = (await member.join(new AbortController().signal))!
   const { ask } = Connection.prototype
   t.teardown(() => { Connection.prototype.ask = ask })

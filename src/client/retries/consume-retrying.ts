@@ -1,9 +1,12 @@
 /** Puts the parts of a retrying consumer together. */
 import type { ConsumerLoopOptions } from '../consumer-loop.ts'
+import type { RunSignals } from '../runs.ts'
 import { RingMQError } from '../error.ts'
 import type { OpenClient } from '../open-client.ts'
+import { outlastOutage } from '../patience.ts'
 import { producerSettings } from '../producer-options.ts'
 import { ProducerWriter } from '../producer-writer.ts'
+import { untilAborted } from '../timers.ts'
 import type { TransactionRunner } from '../transaction-runner.ts'
 import type { TransactionSessionOptions } from '../transaction-session.ts'
 import { FailureStore } from './failure-store.ts'
@@ -22,11 +25,16 @@ export interface RetryingOptions {
   readonly concurrency: number
 }
 
-/** Resolves after the signal, or when the client is closed. */
-export async function consumeRetrying (client: OpenClient, { loop, policy, work, concurrency, ...options }: RetryingOptions, signal: AbortSignal | undefined): Promise<void> {
-  const { router, consumeWith } = client
+/** Resolves after the stop signal, when the member has left its group. */
+export async function consumeRetrying (client: OpenClient, { loop, policy, work, concurrency, ...options }: RetryingOptions, signals: RunSignals): Promise<void> {
+  const { router, consume } = client
   const names = loop.topics.map(topic => retryNames(topic, loop.group, policy.topicSuffix))
-  for (const each of names) await openRetryTopics(router, each)
+  const writer = await untilAborted(outlastOutage(async () => {
+    for (const each of names) await openRetryTopics(router, each)
+    return await writerOf(client, options.transactions, loop.onError)
+  }, loop.onError, signals.stop), signals.stop)
+  if (writer === undefined) return
+  for (const { retries, topic } of names) loop.control.follow(retries, topic)
   const shared = {
     policy,
     work,
@@ -34,10 +42,10 @@ export async function consumeRetrying (client: OpenClient, { loop, policy, work,
     onError: loop.onError,
     names: new Map(names.flatMap(each => [[each.topic, each], [each.retries, each]])),
     marks: new StartMarks(loop.messagesMax),
-    store: new FailureStore(router, await writerOf(client, options.transactions, loop.onError), policy)
+    store: new FailureStore(router, writer, policy)
   }
   const retryTopics = names.map(({ retries }) => retries)
-  await consumeWith({ ...loop, topics: [...loop.topics, ...retryTopics], wholeTopics: retryTopics }, reading => new RetryingWork(reading, shared), signal)
+  await consume({ ...loop, topics: [...loop.topics, ...retryTopics], wholeTopics: retryTopics }, reading => new RetryingWork(reading, shared), signals)
 }
 
 async function writerOf ({ router, admission, runTransactions }: OpenClient, options: TransactionSessionOptions, tell: (error: unknown) => void): Promise<TransactionRunner | ProducerWriter> {

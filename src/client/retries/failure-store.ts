@@ -2,6 +2,7 @@
  * Stores failed messages together with the offsets behind them: both or neither. On a cluster without transactions the offsets come second, so
  * a failure in between puts messages away twice.
  */
+import { partitionName } from '../finished-offsets.ts'
 import type { Generation, GroupMember } from '../group-member.ts'
 import { ProducerWriter } from '../producer-writer.ts'
 import type { TopicRouter } from '../topic-router.ts'
@@ -10,7 +11,6 @@ import type { NextOffset } from '../transaction-session.ts'
 import { type Failure, messageOf, tellOf } from './failed-message.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 import { openRetryTopics } from './retry-topics.ts'
-import { partitionName } from './start-marks.ts'
 
 /** What is done in a partition since its last commit. */
 export interface Progress {

@@ -4,15 +4,16 @@
  */
 import { cryptoChance, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
-import { checkCall } from '../consumer.ts'
-import { type GroupOptions, loopOptions, requireWhole } from '../consumer-options.ts'
+import type { WorkContext } from '../consumer-loop.ts'
+import { checkCall, type GroupOptions, loopOptions, requireWhole } from '../consumer-options.ts'
+import type { Runs } from '../runs.ts'
 import { invalidArgument } from '../error.ts'
+import { GroupConsumer } from '../group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer-options.ts'
 import { traced } from '../tracing.ts'
-import type { RetryingOptions } from './consume-retrying.ts'
 import type { RetriedMessage } from './failed-message.ts'
-import { checkedPolicy, type RetryPolicy } from './retry-policy.ts'
+import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-policy.ts'
 
 /** Options of `client.retryingConsumer()`. */
 export interface RetryingConsumerOptions extends Omit<GroupOptions, 'retries'> {
@@ -33,44 +34,42 @@ export interface RetryingRunOptions extends CallOptions {
 
 /** Of a transaction, which holds only what is stored already in memory. If it takes longer it is aborted, and sent again. */
 const transactionMs = 20_000
-/** The others wait so long for the message under way when the group divides the partitions anew. */
-const rebalanceMs = 60_000
 
 /**
  * Reads topics together with the others of its group. Messages that fail are tried again later.
  *
  * Every failure of its own is a `RingMQError`. What the work throws lets only its message fail.
  */
-export class RetryingConsumer {
-  readonly #options: Pick<RetryingOptions, 'loop' | 'policy'>
-  readonly #load: () => Promise<OpenClient>
+export class RetryingConsumer extends GroupConsumer {
+  readonly #policy: CheckedPolicy
 
   /** Programs get theirs from `client.retryingConsumer()`. @internal */
-  constructor (options: RetryingConsumerOptions, load: () => Promise<OpenClient>) {
-    const loop = loopOptions(options, ['retry', 'transactionalId'], undefined, rebalanceMs)
+  constructor (options: RetryingConsumerOptions, clientRuns: Runs, load: () => Promise<OpenClient>) {
+    const loop = loopOptions(options, ['retry', 'transactionalId'])
     if ('retries' in options) throw invalidArgument('retries', options.retries, 'retry: { maxRetries }, for each message')
     const { transactionalId, retry } = options
     transactionMsOf({ transactionalId }) // refuses a wrong id
-    this.#options = { loop: { ...loop, instanceId: transactionalId ?? null }, policy: checkedPolicy(retry) }
-    this.#load = load
+    super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
+    this.#policy = checkedPolicy(retry)
   }
 
   /**
-   * Has each message worked on until the signal, or until the client is closed; then the work under way is finished.
+   * Has each message worked on until the signal, or until the client or this consumer is closed; then the work under way is finished.
    *
    * A message whose work throws is tried again later, and others go on meanwhile. After its last attempt it is a dead letter: see
    * `client.deadLetters()`. A crash can repeat the work of messages that were just done, so it must bear that.
    *
    * @example await consumer.run(async ({ value }) => { await sendMail(value) })
    */
-  async run (work: (message: RetriedMessage) => void | Promise<void>, options: RetryingRunOptions = {}): Promise<void> {
+  async run (work: (message: RetriedMessage, context: WorkContext) => void | Promise<void>, options: RetryingRunOptions = {}): Promise<void> {
     checkCall(work, options, ['concurrency'])
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
-    const client = await this.#load()
-    const { consumeRetrying } = await import('./consume-retrying.ts')
-    const { loop } = this.#options
-    const transactionalId = loop.instanceId ?? `${loop.group}-${uuidHex(cryptoChance)}`
-    await consumeRetrying(client, { ...this.#options, transactions: { transactionalId, transactionMs }, work: traced(loop.group, work), concurrency }, signal)
+    const loop = this.options
+    const transactions = { transactionalId: loop.instanceId ?? `${loop.group}-${uuidHex(cryptoChance)}`, transactionMs }
+    await this.consume({ signal }, async (client, signals) => {
+      const { consumeRetrying } = await import('./consume-retrying.ts')
+      await consumeRetrying(client, { loop, policy: this.#policy, transactions, work: traced(loop.group, work), concurrency }, signals)
+    })
   }
 }

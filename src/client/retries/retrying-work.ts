@@ -15,26 +15,28 @@
  * | the partitions go to another member meanwhile | the group refuses offsets of an older generation, which aborts the transaction |
  * | the answer to the commit is lost | the committed offsets tell whether it was done |
  * | the topic of retries is full, too small or deleted | the work is not done again, but its partition stands until the failures are stored. A deleted topic is made again |
+ * | the consumer stops, or the group rebalances | what is finished is committed at once, and again when the running handlers have ended. A handler that fails from then on has no outcome, and its message comes again |
  * | a message ends the process | see `start-marks.ts` |
  * | a retry is delivered before the group has an offset in its topic | topics of retries are read from their beginning, whatever `start` says |
  */
-import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import type { AssignedPartition } from '../assignment.ts'
-import type { Reading, ReadingWork } from '../consumer-loop.ts'
+import type { Reading, ReadingWork, WorkContext } from '../consumer-loop.ts'
 import { RingMQError } from '../error.ts'
+import { partitionName } from '../finished-offsets.ts'
 import { isGenerationError } from '../group-member.ts'
 import type { ConsumedMessage, Portion } from '../message-feed.ts'
-import { isFinal } from '../patience.ts'
+import { isFinal, pauseAfter } from '../patience.ts'
+import { sleep, untilAborted } from '../timers.ts'
 import { InputDeletedError } from '../topic-ids.ts'
 import type { NextOffset } from '../transaction-session.ts'
 import { type Failure, originalOf, type RetriedMessage, tellOf } from './failed-message.ts'
 import type { FailureStore, Progress } from './failure-store.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
-import { partitionName, type StartMarks } from './start-marks.ts'
+import type { StartMarks } from './start-marks.ts'
 
-export type RetriedWork = (message: RetriedMessage) => void | Promise<void>
+export type RetriedWork = (message: RetriedMessage, context: WorkContext) => void | Promise<void>
 
 export interface RetryingWorkOptions {
   readonly policy: CheckedPolicy
@@ -57,8 +59,6 @@ interface Standing {
 
 /** After so long the offsets of what is done are committed, so that less is worked on again after a crash. */
 const commitMs = 5000
-const pauseMsMin = 100
-const pauseMsMax = 10_000
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
@@ -70,6 +70,8 @@ export class RetryingWork implements ReadingWork {
   readonly #outcomes = new Map<ConsumedMessage, Failure | undefined>()
   /** Resolves when nothing is worked on that was asked for so far. */
   #turn: Promise<unknown> = Promise.resolve()
+  /** The commit of the last mark, which must not overtake the commit that removes it. */
+  #marking: Promise<void> | undefined
 
   constructor (reading: Reading, options: RetryingWorkOptions) {
     this.#reading = reading
@@ -92,35 +94,58 @@ export class RetryingWork implements ReadingWork {
   }
 
   async #workOn ({ messages, next }: Portion): Promise<void> {
-    const { over, generation, member } = this.#reading
-    const givenUp = await this.#options.marks.begin(messages, generation, member)
-    for (let left = messages; left.length > 0 && !over.aborted;) {
-      await this.#attemptSome(left, givenUp)
-      const done = new Map<string, Progress>()
-      left = this.#settle(left, done)
-      // Behind the last message there may be markers of transactions.
-      for (const position of left.length === 0 ? next : []) {
-        const standing = this.#standing.get(partitionName(position))
-        if (standing === undefined) note(done, position)
-        else standing.next = [position]
-      }
-      await this.#commit([...done.values()])
+    const { over, expired } = this.#reading
+    const givenUp = await this.#options.marks.begin(messages, this.#reading)
+    let left = messages
+    let attempts = Promise.resolve()
+    while (left.length > 0 && !over.aborted) {
+      attempts = this.#attemptSome(left, givenUp)
+      await untilAborted(attempts, over)
+      if (!over.aborted) left = await this.#save(left, next)
     }
+    // The process may be killed, or lose its partitions, before its slowest handler ends.
+    try {
+      if (left.length > 0) left = await this.#save(left, next)
+    } finally {
+      await untilAborted(attempts, expired)
+    }
+    if (left.some(message => this.#outcomes.has(message))) await this.#save(left, next)
+  }
+
+  /** Commits what is done. @returns what is left to do */
+  async #save (messages: readonly ConsumedMessage[], next: readonly NextOffset[]): Promise<ConsumedMessage[]> {
+    await this.#marking
+    const done = new Map<string, Progress>()
+    const left = this.#settle(messages, done)
+    // Behind the last message there may be markers of transactions.
+    for (const position of left.length === 0 ? next : []) {
+      const standing = this.#standing.get(partitionName(position))
+      if (standing === undefined) note(done, position)
+      else standing.next = [position]
+    }
+    for (const progress of done.values()) progress.next = this.#reading.offsets.finished.listedIn(progress.next)
+    await this.#commit([...done.values()])
+    return left
   }
 
   /** Until all are done, or it is time to commit. */
   async #attemptSome (messages: readonly ConsumedMessage[], givenUp: ReadonlySet<ConsumedMessage>): Promise<void> {
-    const { over, generation, member } = this.#reading
+    const { over, context, turns } = this.#reading
     const { marks, concurrency } = this.#options
     const { isCareful } = marks
     const commitAtMs = systemClock.monotonicMs() + commitMs
     await inLanes(isCareful ? messages.slice(0, 1) : messages, message => this.#laneOf(message), concurrency, async message => {
+      while (turns.isDue()) await turns.next()
       if (this.#outcomes.has(message)) return true
       // A mark would commit an offset behind messages that are not stored yet.
       if (this.#standing.has(partitionName(message))) return false
       if (over.aborted || systemClock.monotonicMs() > commitAtMs) return false
-      if (isCareful && !givenUp.has(message)) await marks.mark(message, generation, member)
+      if (isCareful && !givenUp.has(message)) {
+        await (this.#marking = marks.mark(message, this.#reading))
+        if (over.aborted) return false
+      }
       const failure = givenUp.has(message) ? this.#giveUp(message) : await this.#attempt(message)
+      if (failure !== undefined && context.signal.aborted) return false
       this.#outcomes.set(message, failure)
       return failure === undefined || !this.#isTriedInPlace(failure)
     })
@@ -134,9 +159,14 @@ export class RetryingWork implements ReadingWork {
     return partitionName(message) + (policy.mode === 'wait' ? '' : key === null ? `/${offset}` : `:${key.toString('latin1')}`)
   }
 
-  /** Takes what is done, in each partition up to the first message that is not. @returns what is left to do */
+  /**
+   * Takes what is done, in each partition up to the first message that is not, and at the end of the reading also behind it.
+   * @returns what is left to do
+   */
   #settle (messages: readonly ConsumedMessage[], done: Map<string, Progress>): ConsumedMessage[] {
-    const unfinished = new Set<string>()
+    const { over, offsets } = this.#reading
+    const isEnding = over.aborted
+    const unfinished = new Map<string, NextOffset>()
     return messages.filter(message => {
       const name = partitionName(message)
       const standing = this.#standing.get(name)
@@ -144,14 +174,21 @@ export class RetryingWork implements ReadingWork {
         standing.messages.push(message)
         return false
       }
-      if (unfinished.has(name) || !this.#outcomes.has(message)) {
-        unfinished.add(name)
+      const { topic, partition, offset } = message
+      const failure = this.#outcomes.get(message)
+      const gap = unfinished.get(name)
+      if (!this.#outcomes.has(message) || (gap !== undefined && !isEnding)) {
+        if (gap !== undefined) return true
+        unfinished.set(name, { topic, partition, offset })
+        // This commit removes the mark: the message has not ended the process.
+        if (isEnding) note(done, { topic, partition, offset })
         return true
       }
-      const failure = this.#outcomes.get(message)
       this.#outcomes.delete(message)
-      const { topic, partition, offset } = message
-      if (failure !== undefined && this.#isTriedInPlace(failure)) {
+      if (gap !== undefined) {
+        offsets.finished.add(message)
+        note(done, gap, failure)
+      } else if (failure !== undefined && this.#isTriedInPlace(failure)) {
         // The commit also tells that this message did not end the process.
         note(done, { topic, partition, offset })
         tellOf(failure, this.#options.policy)
@@ -165,7 +202,7 @@ export class RetryingWork implements ReadingWork {
     const original = this.#failed.get(message) ?? this.#original(message)
     this.#failed.delete(message)
     try {
-      await this.#options.work(original)
+      await this.#options.work(original, this.#reading.context)
       return undefined
     } catch (error) {
       return { message: original, names: this.#namesOf(message), error, atMs: systemClock.wallMs() }
@@ -200,14 +237,14 @@ export class RetryingWork implements ReadingWork {
 
   async #storeLater (progress: Progress): Promise<void> {
     const { over, generation, member } = this.#reading
-    for (let pauseMs = pauseMsMin; !over.aborted; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
+    for (let failures = 1; !over.aborted; failures++) {
       try {
         return await this.#options.store.store([progress], generation, member, true)
       } catch (error) {
         if (endsReading(error)) throw error
         this.#options.onError(heldUp(error, progress))
       }
-      await setTimeout(pauseMs, undefined, { signal: over }).catch(() => {})
+      await pauseAfter(failures, over)
     }
   }
 
@@ -215,7 +252,7 @@ export class RetryingWork implements ReadingWork {
   #waitFor (message: ConsumedMessage, { message: { attempt, firstFailure, ...original }, atMs }: Failure): void {
     const { over } = this.#reading
     this.#failed.set(message, { ...original, attempt: attempt + 1, firstFailure: firstFailure ?? new Date(atMs) })
-    this.#stand(message, setTimeout(retryDelayMs(this.#options.policy, attempt), undefined, { signal: over }).catch(() => {}), [message])
+    this.#stand(message, sleep(retryDelayMs(this.#options.policy, attempt), over), [message])
   }
 
   #isTriedInPlace ({ message, isLast = false }: Failure): boolean {

@@ -7,8 +7,12 @@
  *  starts=4   three starts were without progress: from now on one message at a time, and before each
  *  working    this very message is worked on. Whoever reads that after an assignment gives it up
  * ```
+ *
+ * A consumer that stops or hands its partitions over commits their offsets without a mark, so that only crashes count.
  */
-import type { Generation, GroupMember } from '../group-member.ts'
+import type { Reading } from '../consumer-loop.ts'
+import { partitionName } from '../finished-offsets.ts'
+import type { Generation } from '../group-member.ts'
 import type { ConsumedMessage } from '../message-feed.ts'
 import type { NextOffset } from '../transaction-session.ts'
 
@@ -16,7 +20,6 @@ const startsMax = 3
 const startsPrefix = 'starts='
 const working = 'working'
 
-export const partitionName = ({ topic, partition }: Pick<NextOffset, 'topic' | 'partition'>): string => `${topic}/${partition}`
 const markAt = ({ topic, partition, offset }: NextOffset, metadata: string): NextOffset => ({ topic, partition, offset, metadata })
 
 export class StartMarks {
@@ -40,7 +43,7 @@ export class StartMarks {
   }
 
   /** Notes that work begins. @returns those that must not be worked on again */
-  async begin (messages: readonly ConsumedMessage[], generation: Generation, member: GroupMember): Promise<ReadonlySet<ConsumedMessage>> {
+  async begin (messages: readonly ConsumedMessage[], { generation, member, offsets }: Reading): Promise<ReadonlySet<ConsumedMessage>> {
     if (generation !== this.#generation) {
       this.#committed = new Map((await member.offsets(generation)).map(next => [partitionName(next), next]))
       this.#begun.clear()
@@ -54,20 +57,21 @@ export class StartMarks {
       if (this.#begun.has(name)) continue
       this.#begun.add(name)
       const { offset, metadata = '' } = this.#committed.get(name) ?? {}
-      const starts = metadata.startsWith(startsPrefix) ? Number(metadata.slice(startsPrefix.length)) + 1 || 1 : 1
-      const isGivenUp = metadata === working && offset === message.offset && this.#own.get(name) !== offset
+      const [mark = ''] = metadata.split(' ')
+      const starts = mark.startsWith(startsPrefix) ? Number(mark.slice(startsPrefix.length)) + 1 || 1 : 1
+      const isGivenUp = mark === working && offset === message.offset && this.#own.get(name) !== offset
       if (isGivenUp) givenUp.add(message)
       // The mark of a message that is given up stays until the message is stored elsewhere.
-      else marks.push(markAt(message, startsPrefix + starts))
+      else marks.push(offsets.finished.listedIn(markAt(message, startsPrefix + starts)))
       if (isGivenUp || starts > startsMax) this.#carefulCount = this.#messagesMax
     }
     if (marks.length > 0) await member.commit(generation, marks)
     return givenUp
   }
 
-  async mark (message: ConsumedMessage, generation: Generation, member: GroupMember): Promise<void> {
+  async mark (message: ConsumedMessage, { generation, member, offsets }: Reading): Promise<void> {
     this.#carefulCount--
     this.#own.set(partitionName(message), message.offset)
-    await member.commit(generation, [markAt(message, working)])
+    await member.commit(generation, [offsets.finished.listedIn(markAt(message, working))])
   }
 }

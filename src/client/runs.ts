@@ -1,0 +1,178 @@
+/**
+ * The calls that run a program's handlers, in one consumer or in a whole client, and what `close` does to them.
+ *
+ * ```
+ *  close() -> stop: no new message -> handlers end -> commit -> leave the group -> the client's own drain -> closed
+ *          \-> timeout -> expired: handlers are abandoned -> commit and leave, if that is quick -------------^
+ * ```
+ */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
+import { invalidArgument, RingMQError } from './error.ts'
+import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
+import { sleep, startTimer, untilAborted } from './timers.ts'
+
+/** Options of `close`. */
+export interface CloseOptions {
+  /**
+   * Longest wait for the work in flight, such as `'25s'`; no limit by default. Handlers that still run then are
+   * abandoned: their messages come again, and use up no retry.
+   */
+  readonly timeout?: Duration | undefined
+}
+
+export interface RunSignals {
+  /** Aborted when the run must take no new message. */
+  readonly stop: AbortSignal
+  /** Aborted when the run must stop waiting for its handlers. */
+  readonly expired: AbortSignal
+}
+
+/** A run whose program asks for messages in a loop of its own. The loop may be the very code that awaits `close`. */
+export interface PulledRun {
+  /** After a `close` without a timeout, the program has this long to ask for the next message. */
+  readonly graceMs: number
+  /** Stops waiting for the program. */
+  readonly end: () => void
+}
+
+export interface RunOptions {
+  readonly signal?: AbortSignal | undefined
+  readonly pulled?: PulledRun | undefined
+}
+
+interface Run {
+  readonly ended: Promise<void>
+  readonly pulled: PulledRun | undefined
+}
+
+/** After the timeout of a `close`, a run has this long to commit its finished work and leave its group. */
+const lastRequestsMs = 500
+/** A run that lasts this long after one of its own handlers called `close` is taken to be waiting for that call. */
+const ownHandlerMs = 500
+/** The same for a loop over messages, where a call from within cannot be told from any other. */
+const ownLoopMs = 10_000
+
+/** The runs whose handler or callback is the caller. They nest, as when a consumer's handler runs a transaction. */
+const callers = new AsyncLocalStorage<readonly Run[]>()
+
+export class Runs {
+  readonly #name: string
+  readonly #parent: Runs | undefined
+  readonly #lifecycle: Lifecycle
+  readonly #runs = new Set<Run>()
+  #takesHandlers = true
+
+  /**
+   * @param parent  closes these runs too
+   * @param after   follows when all runs have ended
+   */
+  constructor (name: 'client' | 'consumer', parent?: Runs, after?: LifecycleSteps) {
+    this.#name = name
+    this.#parent = parent
+    this.#lifecycle = new Lifecycle({
+      drain: async () => {
+        await this.#ended()
+        await after?.drain()
+      },
+      release: async () => {
+        await this.#ended()
+        await after?.release?.()
+      }
+    })
+  }
+
+  /** Aborted with the first call of `close`. */
+  get draining (): AbortSignal {
+    return this.#lifecycle.draining
+  }
+
+  /** True once `close` was called and no handler can be running. */
+  get isDrained (): boolean {
+    return this.#lifecycle.state !== 'running' && this.#runs.size === 0
+  }
+
+  /** Runs a consumer until it is told to stop. @throws RingMQError  CLOSED, and what `consume` throws */
+  async run (consume: (signals: RunSignals) => Promise<void>, { signal, pulled }: RunOptions): Promise<void> {
+    const owners = this.#parent === undefined ? [this] : [this, this.#parent]
+    const closed = owners.find(owner => owner.#lifecycle.state !== 'running')
+    if (closed !== undefined) throw new RingMQError('CLOSED', `the ${closed.#name} was closed`)
+    const stop = AbortSignal.any([...owners.map(owner => owner.#lifecycle.draining), ...signal ? [signal] : []])
+    const expired = AbortSignal.any(owners.map(owner => owner.#lifecycle.expired))
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    const run = { ended, pulled }
+    for (const owner of owners) owner.#runs.add(run)
+    try {
+      const consuming = callers.run([...this.#callers(), run], consume, { stop, expired })
+      await untilAborted(consuming, expired)
+      if (!expired.aborted) return
+      pulled?.end()
+      await endsWithin(consuming.catch(() => {}), lastRequestsMs)
+    } finally {
+      for (const owner of owners) owner.#runs.delete(run)
+      end()
+    }
+  }
+
+  /**
+   * Runs a handler that ends by itself, such as the work of a transaction. The client accepts calls until it has ended.
+   * @throws RingMQError  CLOSED, and what `handler` throws
+   */
+  async track<T> (handler: () => Promise<T>): Promise<T> {
+    const outer = this.#callers()
+    if (!this.#takesHandlers && outer.length === 0) throw new RingMQError('CLOSED', `the ${this.#name} was closed`)
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    const run = { ended, pulled: undefined }
+    this.#runs.add(run)
+    const result = callers.run([...outer, run], async () => await handler())
+    await untilAborted(result, this.#lifecycle.expired).catch(() => {}) // the caller gets the error from `result`
+    this.#runs.delete(run)
+    end()
+    return await result
+  }
+
+  /** Refuses new handlers except within running ones, and resolves when all have ended. */
+  async finishHandlers (): Promise<void> {
+    this.#takesHandlers = false
+    while (this.#runs.size > 0) await this.#ended()
+  }
+
+  /** Resolves when all is closed, or earlier if the drain may be waiting for the caller. Then the drain goes on. */
+  async close (options?: CloseOptions): Promise<void> {
+    const timeoutMs = timeoutOf(options)
+    const own = this.#callers()
+    const closed = this.#lifecycle.close(timeoutMs)
+    const waitsForCaller = Array.from(this.#runs, async run => {
+      const pulled = timeoutMs === Infinity ? run.pulled : undefined
+      if (pulled !== undefined) run.ended.then(startTimer(pulled.graceMs, pulled.end))
+      const waitMs = own.includes(run) ? ownHandlerMs : pulled === undefined ? Infinity : ownLoopMs
+      if (await endsWithin(run.ended, waitMs)) await closed
+    })
+    await Promise.race([closed, ...waitsForCaller])
+  }
+
+  #callers (): Run[] {
+    return callers.getStore()?.filter(run => (this.#parent ?? this).#runs.has(run)) ?? []
+  }
+
+  async #ended (): Promise<void> {
+    await Promise.all(Array.from(this.#runs, ({ ended }) => ended))
+  }
+}
+
+async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
+  const ended = new AbortController()
+  work.then(() => ended.abort())
+  await sleep(ms, ended.signal)
+  return ended.signal.aborted
+}
+
+/** `close` may be a listener itself, and then gets the name of a signal or an event in place of options. */
+function timeoutOf (options: CloseOptions | undefined): number {
+  if (options?.constructor !== Object) return Infinity
+  const problem = optionsProblem(options, ['timeout'])
+  if (problem !== undefined) throw problem
+  const timeoutMs = options.timeout === undefined ? Infinity : durationMs(options.timeout)
+  if (timeoutMs === undefined) throw invalidArgument('timeout', options.timeout, allowedDuration)
+  return timeoutMs
+}
