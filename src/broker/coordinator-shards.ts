@@ -39,12 +39,20 @@ export function openShard (
   entries: CoordinatedEntries, options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>, { chance, clock, network }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
+  const wallMs = (): number => clock.wallMs()
   if (isOfGroups(entries)) {
     return new CoordinatorShard({
       ...options,
       entries,
-      coordinate: host => new GroupCoordinator({
-        controller, chance, wallMs: () => clock.wallMs(), config: { bytesMax: partitionBytesMax }, place: { topicId, partition, network }, table: host.machine, decisions: host
+      coordinate: (host, inheritedAtMs) => new GroupCoordinator({
+        controller,
+        chance,
+        wallMs,
+        inheritedAtMs,
+        config: { bytesMax: partitionBytesMax },
+        place: { topicId, partition, network },
+        table: host.machine,
+        decisions: host
       }),
       takes: isGroupMessage,
       // A heartbeat keeps its member, and decides nothing.
@@ -54,7 +62,9 @@ export function openShard (
   return new CoordinatorShard({
     ...options,
     entries,
-    coordinate: host => new TransactionCoordinator({ controller, network, term: replica.term, wallMs: () => clock.wallMs(), table: host.machine, decisions: host }),
+    coordinate: (host, inheritedAtMs) => new TransactionCoordinator({
+      controller, network, term: replica.term, wallMs, inheritedAtMs, table: host.machine, decisions: host
+    }),
     takes: isTransactionMessage,
     needsNoLog: () => false
   })

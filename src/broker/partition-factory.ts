@@ -200,8 +200,9 @@ export class PartitionFactory {
       metrics: this.#metricsOf(spec, () => closes),
       wallMs: () => clock.wallMs()
     }
+    const restartedAtMs = fresh ? 0 : clock.monotonicMs()
     const actor = !(derived instanceof PartitionState)
-      ? openShard(derived, { ...common, configOf }, { ...this.#options, network: networkId(context.thread) })
+      ? openShard(derived, { ...common, configOf, restartedAtMs }, { ...this.#options, network: networkId(context.thread) })
       : new Partition({
         ...common,
         state: derived,

@@ -56,6 +56,9 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
 
   get appliedEnd (): Offset { return this.#appliedEnd }
 
+  /** Exclusive: where the newest entry ends, committed or not. Raft's own batches do not count. */
+  get end (): Offset { return this.#pending.at(-1)?.endOffset ?? this.#appliedEnd }
+
   /** Batches that wait for their commit. */
   get pendingCount (): number { return this.#pending.length - this.#head }
 

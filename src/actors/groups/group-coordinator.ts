@@ -51,6 +51,8 @@ export interface GroupCoordinatorOptions {
   readonly place?: GroupsPlace
   /** Wall clock in milliseconds at the monotonic moment `now`. */
   readonly wallMs: (now: number) => number
+  /** See `TransactionOffsetsOptions`. */
+  readonly inheritedAtMs?: number
   readonly config?: Partial<GroupConfig>
 }
 
@@ -81,7 +83,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #followedMs = -1
 
   constructor (options: GroupCoordinatorOptions) {
-    const { table, decisions, place, wallMs } = options
+    const { table, decisions, place, wallMs, inheritedAtMs = 0 } = options
     this.#options = options
     this.#table = table
     this.#config = { ...groupConfigDefaults, ...options.config }
@@ -90,7 +92,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#offsets = new OffsetRequests(table, decisions, this.#budget)
     const { waitingMax } = this.#config
     this.#fetches = new OffsetFetches({ table, decisions, deadlines: this.#deadlines, waitingMax })
-    this.#transactions = new TransactionOffsets({ table, decisions, place, wallMs, waitingMax })
+    this.#transactions = new TransactionOffsets({ table, decisions, place, wallMs, inheritedAtMs, waitingMax })
     this.#offsetExpiry = new OffsetExpiry(table, groupId => {
       const live = this.#live.get(groupId)
       return live === undefined || live.group.state === 'Stable'

@@ -48,6 +48,8 @@ export interface TransactionOffsetsOptions {
   readonly place: GroupsPlace | undefined
   /** Wall clock in milliseconds at the monotonic moment `now`. */
   readonly wallMs: (now: number) => number
+  /** A request on a connection from before this monotonic moment may have been retried at an earlier coordinator. */
+  readonly inheritedAtMs: number
   /** Requests that may wait for coordinators. */
   readonly waitingMax: number
 }
@@ -97,9 +99,10 @@ export class TransactionOffsets {
     return true
   }
 
-  /** @returns false: the producer has a newer connection */
-  #hear ({ producerId, connection }: TransactionOffsetCommit): boolean {
-    if (connection < (this.#connections.get(producerId) ?? -Infinity)) return false
+  /** @returns false: the producer has a newer connection, or may have had one to an earlier coordinator */
+  #hear ({ producerId, connection, adds }: TransactionOffsetCommit): boolean {
+    // Producers whose commit adds the partition get a new epoch with each transaction, which fences late requests.
+    if (connection < (this.#connections.get(producerId) ?? (adds ? 0 : this.#options.inheritedAtMs))) return false
     this.#connections.delete(producerId)
     this.#connections.set(producerId, connection)
     if (this.#connections.size > connectionsMax) this.#connections.delete(this.#connections.keys().next().value!)

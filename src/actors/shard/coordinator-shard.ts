@@ -49,7 +49,13 @@ export interface CoordinatorShardMetrics {
 export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating> extends AnnouncementsOptions {
   /** As the log has it: what the replica's state was made with. */
   readonly entries: LogEntries<Entry, Machine>
-  readonly coordinate: (host: StateMachineHost<Entry, Machine>) => Coordinator
+  /**
+   * @param inheritedAtMs  when the last entry of an earlier coordinator arrived here, by the monotonic clock. That
+   *                       coordinator may have served the retry of a request that is delayed on an older connection.
+   */
+  readonly coordinate: (host: StateMachineHost<Entry, Machine>, inheritedAtMs: number) => Coordinator
+  /** When this actor was restarted, by the monotonic clock. Left out: its log is older than every connection. */
+  readonly restartedAtMs?: number
   /** Whether the coordinator takes a message. Its requests are refused where nobody coordinates. */
   readonly takes: (message: Message) => boolean
   /** Whether it takes a request also while the log takes no entries. */
@@ -65,9 +71,14 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   readonly #placed: PlacedReplica
   #coordinator: Coordinator | undefined
   #refuses = false
+  /** Where the log's entries end, and since when by the monotonic clock. */
+  #entriesEnd: number
+  #entriesEndSinceMs: number
 
   constructor (options: CoordinatorShardOptions<Entry, Machine, Coordinator>) {
     this.#options = options
+    this.#entriesEnd = options.entries.end
+    this.#entriesEndSinceMs = options.restartedAtMs ?? 0
     this.#host = new StateMachineHost({
       replica: options.replica,
       entries: options.entries,
@@ -126,6 +137,7 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   deposed (): void {}
 
   advanced (out: Outbox, now: number): void {
+    this.#noteEntries(now)
     this.#host.follow(out, now)
     this.#coordinator?.settle(out, now)
     this.#watchLog()
@@ -141,8 +153,16 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     else metrics.accepting()
   }
 
+  #noteEntries (now: number): void {
+    const { end } = this.#options.entries
+    if (end === this.#entriesEnd) return
+    this.#entriesEnd = end
+    this.#entriesEndSinceMs = now
+  }
+
   #coordinate (out: Outbox, now: number): void {
-    this.#coordinator = this.#options.coordinate(this.#host)
+    this.#noteEntries(now)
+    this.#coordinator = this.#options.coordinate(this.#host, this.#entriesEndSinceMs)
     this.#coordinator.led(out, now)
   }
 

@@ -52,6 +52,8 @@ export interface TransactionCoordinatorOptions {
   readonly network: ActorId
   /** Wall clock in milliseconds at the monotonic moment `now`. */
   readonly wallMs: (now: number) => number
+  /** A request on a connection from before this monotonic moment may have been retried at an earlier coordinator. */
+  readonly inheritedAtMs?: number
   readonly config?: Partial<TransactionConfig>
   readonly limits?: Partial<EndingLimits>
 }
@@ -117,7 +119,7 @@ export class TransactionCoordinator {
   led (out: Outbox, now: number): void {
     for (const row of this.#table.rows.values()) {
       if (row.phase === 'ending') this.#endings.begin(row, out)
-      this.#followTransaction(row.id, now)
+      this.#followTransaction(row.id, now, Math.max(0, this.#options.wallMs(now) - row.startedAt))
     }
     this.#producerIds.fill(out)
     this.settle(out, now)
@@ -274,7 +276,7 @@ export class TransactionCoordinator {
     const standing = row === undefined && request.kind === 'init-producer' ? 'nobody' : standingOf(request, row ?? nobody)
     if (standing === 'older') return this.#refuseCertain(request, ErrorCode.PRODUCER_FENCED, out)
     if (standing === 'unknown' || (standing === 'nobody' && request.kind !== 'init-producer')) return this.#refuseCertain(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
-    if (request.connection !== 0 && request.connection < (this.#connections.get(request.transactionalId) ?? 0)) return refuse(request, ErrorCode.NETWORK_EXCEPTION, out)
+    if (this.#mayBeLate(request, row)) return refuse(request, ErrorCode.NETWORK_EXCEPTION, out)
     if (row !== undefined) this.#hear(request)
     switch (request.kind) {
       case 'init-producer': this.#initialize(asked, standing, row, out, now); break
@@ -282,6 +284,16 @@ export class TransactionCoordinator {
       case 'end-transaction': this.#end(asked as Asked<EndTransaction>, standing, row!, out, now); break
       default: unreachable(request)
     }
+  }
+
+  /**
+   * Only its connection tells a delayed request from a new one, unless the epoch changes with each transaction. Until
+   * this coordinator has heard the producer, it cannot know which connections the producer has given up.
+   */
+  #mayBeLate (request: ProducerRequest, row: TransactionRow | undefined): boolean {
+    const isFencedByEpoch = row === undefined || (request.kind === 'end-transaction' && request.raisesEpoch)
+    const oldest = this.#connections.get(request.transactionalId) ?? (isFencedByEpoch ? 0 : this.#options.inheritedAtMs)
+    return request.connection !== 0 && request.connection < (oldest ?? 0)
   }
 
   #hear ({ transactionalId, connection }: ProducerRequest): void {
@@ -400,8 +412,8 @@ export class TransactionCoordinator {
     this.#release(id)
   }
 
-  /** A transaction that has begun gets its time. A new coordinator gives all of it again: it does not know by its clock when that was. */
-  #followTransaction (id: string, now: number): void {
+  /** Times a transaction that has begun. @param usedMs  how long it was open under earlier coordinators, by the date */
+  #followTransaction (id: string, now: number, usedMs = 0): void {
     const row = this.#table.rows.get(id)
     const known = this.#timeouts.get(id)
     if (row === undefined) this.#connections.delete(id)
@@ -410,7 +422,7 @@ export class TransactionCoordinator {
       const timeout = known ?? { number: 0, deadline: new Deadline<Outbox>(id, (out, now) => this.#timeOut(id, out, now)) }
       timeout.number = row.number
       this.#timeouts.set(id, timeout)
-      this.#deadlines.set(timeout.deadline, now + row.timeoutMs)
+      this.#deadlines.set(timeout.deadline, now + Math.max(0, row.timeoutMs - usedMs))
     } else if (known !== undefined) {
       this.#deadlines.clear(known.deadline)
       this.#timeouts.delete(id)

@@ -46,13 +46,13 @@ export class LogKit extends GroupKit {
   }
 
   /** The coordinator is deposed, and the next one begins. @param kept  so many of its decisions are committed nevertheless */
-  takeOver (kept = 0): void {
+  takeOver (kept = 0, inheritedAtMs = 0): void {
     const { log } = this
     const lost = log.lose(this.outbox)
     this.coordinator.deposed(this.outbox)
     this.questions.clear()
     log.succeed(lost.slice(0, kept))
-    this.coordinator = new GroupCoordinator({ ...this.#options, table: log.table, decisions: log })
+    this.coordinator = new GroupCoordinator({ ...this.#options, inheritedAtMs, table: log.table, decisions: log })
     this.coordinator.led(this.outbox, this.now)
     if (this.commits) this.commitAll()
   }

@@ -160,6 +160,16 @@ t.test('102: a late marker ends none but its own transaction', t => {
   t.end()
 })
 
+t.test('a new coordinator refuses a commit that its predecessor may have served over another connection', t => {
+  const kit = new LogKit()
+  t.equal(commit(kit, { connection: 6 }), NONE)
+  kit.takeOver(0, 10)
+  t.equal(commit(kit, { connection: 5 }, 2), NETWORK_EXCEPTION)
+  t.equal(commit(kit, { connection: 5, producerId: 8, adds: true }), NONE, 'the newer protocol is fenced by its epoch')
+  t.equal(commit(kit, { connection: 11 }, 2), NONE)
+  t.end()
+})
+
 t.test('121: a commit that comes over an older connection is of an earlier transaction', t => {
   const kit = new LogKit()
   t.equal(commit(kit, { connection: 6 }, 2), NONE)

@@ -103,11 +103,23 @@ t.test('a time-out that is decided and lost: nobody has seen it', t => {
     kit.commits = true
     kit.commitAll()
     t.equal(kit.state(), kept === 0 ? 'Ongoing' : 'CompleteAbort')
-    kit.advance(59_999)
-    t.equal(kit.state(), kept === 0 ? 'Ongoing' : 'CompleteAbort', 'the next coordinator gives it its whole time')
-    kit.advance(1)
+    kit.advance(0)
     t.equal(kit.state(), 'CompleteAbort')
   }
+  t.end()
+})
+
+t.test('the timeout counts from the start of a transaction, however often its coordinator changes', t => {
+  const kit = new TransactionKit()
+  kit.join(kit.begin())
+  for (let change = 0; change < 5; change++) {
+    kit.advance(11_000)
+    kit.takeOver()
+  }
+  kit.advance(4999)
+  t.equal(kit.state(), 'Ongoing')
+  kit.advance(1)
+  t.equal(kit.state(), 'CompleteAbort')
   t.end()
 })
 

@@ -1,5 +1,6 @@
 /** The transactions of a partition that three brokers hold: whoever leads it coordinates them, and brings those to an end that its predecessor has decided. */
 import t from 'tap'
+import { ErrorCode } from '../../../src/base/error-code.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { encode } from '../../../src/base/msgpack.ts'
@@ -37,8 +38,8 @@ class Shard {
         topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
         partition: 0 as PartitionIndex,
         controller: controllerId,
-        coordinate: host => new TransactionCoordinator({
-          table: host.machine, decisions: host, term: replica.term, controller: othersId, network: othersId, wallMs: now => 1e12 + now
+        coordinate: (host, inheritedAtMs) => new TransactionCoordinator({
+          inheritedAtMs, table: host.machine, decisions: host, term: replica.term, controller: othersId, network: othersId, wallMs: now => 1e12 + now
         }),
         takes: isTransactionMessage,
         needsNoLog: () => false,
@@ -112,6 +113,30 @@ t.test('a coordinator is cut off, and its successor ends what it has decided', a
   t.equal(new Set(cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex'))).size, 1)
   t.equal(cluster.live[0]!.state.machine.rows.get('t')!.phase, 'ended')
   t.same(cluster.crashes, [])
+  await cluster.close()
+})
+
+t.test('requests that were delayed past a change of coordinator do not touch the next transaction', async t => {
+  const shard = new Shard()
+  const { cluster } = shard
+  const connect = (): object => ({ connection: cluster.scheduler.clock.monotonicMs() })
+  const { producerId, epoch } = await shard.call(init)
+  const other = await shard.call({ ...init, transactionalId: 'newer' })
+  const slow = { producerId, epoch, ...connect() }
+  await shard.call({ ...join, ...slow })
+  const retried = { producerId, epoch, ...connect() }
+  await shard.call({ ...end, ...retried, isCommit: false })
+  t.match(await shard.call({ ...join, ...retried }), { errorCode: 0, number: 2 })
+  await cluster.even()
+  const beforeElection = { producerId, epoch, ...connect() }
+  cluster.leader!.crash(false)
+  for (const late of [{ ...end, ...slow, isCommit: false }, { ...join, ...slow }, { ...slow, ...init }]) {
+    t.match(await shard.call(late), { errorCode: ErrorCode.NETWORK_EXCEPTION }, late.kind)
+  }
+  const newer = { ...end, ...slow, transactionalId: 'newer', producerId: other.producerId, isCommit: false }
+  t.match(await shard.call({ ...newer, raisesEpoch: true }), { errorCode: 0 }, 'its epoch fences the newer protocol')
+  t.match(await shard.call({ ...end, ...beforeElection }), { errorCode: 0 }, 'nothing was decided since it connected')
+  t.match(cluster.leader!.state.machine.rows.get('t'), { number: 2, isCommit: true })
   await cluster.close()
 })
 
