@@ -18,7 +18,7 @@ export class Usage {
 
 export class Budget {
   readonly config: GroupConfig
-  /** Of members, and of groups that nothing is committed of. */
+  /** What groups with members or newcomers take beyond what is committed of them. */
   readonly live = new Usage()
   /** Decided and not committed: until then all of it counts as new. */
   readonly undecided = new Usage()
@@ -34,5 +34,6 @@ export class Budget {
   get bytes (): number { return this.#saved.usage.bytes + this.live.bytes + this.undecided.bytes }
   get committedPartitions (): number { return this.#saved.usage.committedPartitions + this.undecided.committedPartitions }
 
-  hasRoomFor (bytes: number): boolean { return this.bytes + bytes <= this.config.bytesMax }
+  /** What does not grow always fits: members of a full partition can still rebalance. */
+  hasRoomFor (bytes: number): boolean { return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax }
 }

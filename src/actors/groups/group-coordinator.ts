@@ -24,7 +24,7 @@ import { type GroupConfig, groupConfigDefaults } from './group-config.ts'
 import type { GroupChanged, GroupEntry } from './group-entry.ts'
 import type { GroupTable, TableGroup } from './group-table.ts'
 import { Group, type GroupContext } from './group.ts'
-import { memberBytes, noBytes, objectBytes, protocolBytes } from './member.ts'
+import { joinBytes, noBytes, objectBytes, textBytes } from './member.ts'
 import type {
   CheckTopics, ContinueGroup, DeleteGroups, DescribedGroup, DescribeGroups, GroupMessage, GroupReply, GroupRequest, GroupTimer, Heartbeat,
   JoinGroup, LeaveGroup, ListGroups, NameTopics, OffsetCommit, OffsetDelete, SyncGroup
@@ -61,6 +61,8 @@ interface LiveGroup {
   readonly group: Group
   /** Nothing is committed of it yet: it counts here. */
   isUnsaved: boolean
+  /** What it adds to the budget beside what the table counts for it. */
+  countedBytes: number
 }
 
 export class GroupCoordinator implements Actor<GroupMessage> {
@@ -186,6 +188,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #step (live: LiveGroup, step: (answers: Answers) => void, out: Outbox, now: number): void {
     const answers = new HeldAnswers()
     step(answers)
+    this.#count(live)
     const entries = live.group.takeEntries()
     if (entries.length === 0) {
       answers.release(out)
@@ -207,6 +210,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const live = this.#live.get(groupId)!
     if (live.isUnsaved) this.#budget.live.groups--
     live.isUnsaved = false
+    this.#count(live)
     live.group.postpone(busyMs)
     for (let request = this.#busy.take(groupId); request !== undefined; request = this.#busy.take(groupId)) this.#handle(request, out, now)
     this.#drop(live)
@@ -232,12 +236,21 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #open (groupId: string, now: number): LiveGroup {
     const saved = this.#table.groups.get(groupId)
-    const live: LiveGroup = { group: new Group(groupId, this.#context), isUnsaved: saved === undefined }
+    const live: LiveGroup = { group: new Group(groupId, this.#context), isUnsaved: saved === undefined, countedBytes: 0 }
     if (saved?.changed !== undefined) live.group.restore(saved.changed, now)
     this.#live.set(groupId, live)
-    this.#budget.live.bytes += objectBytes
+    this.#count(live)
     if (live.isUnsaved) this.#budget.live.groups++
     return live
+  }
+
+  /** The table has the members as of the last generation, so a group counts by the larger of its two forms. */
+  #count (live: LiveGroup): void {
+    const { groupId, protocolType, members } = live.group
+    const ownBytes = textBytes(groupId, protocolType) + members.bytes
+    const bytes = objectBytes + Math.max(0, ownBytes - (this.#table.groups.get(groupId)?.bytes ?? 0))
+    this.#budget.live.bytes += bytes - live.countedBytes
+    live.countedBytes = bytes
   }
 
   /** Forgets a group that has nobody: if it ever had a generation, the table knows that. */
@@ -245,7 +258,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const { group: { groupId, isUnused }, isUnsaved } = live
     if (!isUnused || this.#busy.isBusy(groupId) || this.#busy.isAwaited(groupId) || this.#live.get(groupId) !== live) return
     this.#live.delete(groupId)
-    this.#budget.live.bytes -= objectBytes
+    this.#budget.live.bytes -= live.countedBytes
     if (isUnsaved) this.#budget.live.groups--
   }
 
@@ -259,7 +272,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#step(live, answers => live.group.join(request, newMemberId, answers, now), out, now)
   }
 
-  #checkJoin ({ groupId, memberId, instanceId, sessionTimeoutMs, protocols }: JoinGroup): number {
+  #checkJoin (request: JoinGroup): number {
+    const { groupId, memberId, sessionTimeoutMs } = request
     if (groupId === '') return ErrorCode.INVALID_GROUP_ID
     const { sessionTimeoutMinMs, sessionTimeoutMaxMs, groupsMax, allMembersMax, entryBytesMax } = this.#config
     if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) return ErrorCode.INVALID_SESSION_TIMEOUT
@@ -267,12 +281,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     if (members === undefined && memberId !== '') return ErrorCode.UNKNOWN_MEMBER_ID
     if (members === undefined && !this.#table.groups.has(groupId) && this.#budget.groups >= groupsMax) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     if (memberId === '' && this.#budget.live.members >= allMembersMax) return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    const bytes = protocols.reduce((sum, { name, metadata }) => sum + protocolBytes(name, metadata), 0)
-    if (!this.#budget.hasRoomFor(bytes)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    if (members === undefined) return bytes > entryBytesMax ? ErrorCode.GROUP_MAX_SIZE_REACHED : ErrorCode.NONE
-    const present = members.presentOf({ memberId, instanceId })
-    const others = members.bytes - (present === undefined ? 0 : memberBytes(present))
-    return others + bytes > entryBytesMax ? ErrorCode.GROUP_MAX_SIZE_REACHED : ErrorCode.NONE
+    const present = members?.presentOf(request)
+    const growth = joinBytes(request) - (present === undefined ? 0 : joinBytes(present))
+    const namesBytes = (members?.size ?? 0) > 0 ? 0 : textBytes(groupId, request.protocolType)
+    if (!this.#budget.hasRoomFor(growth + namesBytes)) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const isTooLarge = growth > 0 && (members?.joinBytes ?? 0) + growth + namesBytes > entryBytesMax
+    return isTooLarge ? ErrorCode.GROUP_MAX_SIZE_REACHED : ErrorCode.NONE
   }
 
   #newMemberId ({ instanceId, clientId }: JoinGroup): string {
@@ -282,9 +296,10 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   #sync (request: SyncGroup, out: Outbox, now: number): void {
     const live = this.#live.get(request.groupId)
     const bytes = request.assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
+    const growth = live?.group.state === 'CompletingRebalance' ? bytes : 0
     if (request.groupId === '') refuseSync(request, ErrorCode.INVALID_GROUP_ID, out)
     else if (live === undefined) refuseSync(request, ErrorCode.UNKNOWN_MEMBER_ID, out)
-    else if (!this.#budget.hasRoomFor(bytes)) refuseSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    else if (!this.#budget.hasRoomFor(growth)) refuseSync(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     else if (bytes > this.#config.entryBytesMax) refuseSync(request, ErrorCode.UNKNOWN_SERVER_ERROR, out)
     else this.#step(live, answers => live.group.sync(request, answers, now), out, now)
   }

@@ -6,7 +6,7 @@ import { unreachable } from '../../base/assert.ts'
 import type { StateMachine } from '../../replica/log-entries.ts'
 import { CommittedOffsets, type SavedTopic } from './committed-offsets.ts'
 import type { GroupAssigned, GroupChanged, GroupEntry } from './group-entry.ts'
-import { memberBytes, noBytes, objectBytes } from './member.ts'
+import { memberBytes, noBytes, objectBytes, textBytes } from './member.ts'
 import { PendingOffsets, type SavedPending } from './pending-offsets.ts'
 import { Usage } from './budget.ts'
 
@@ -16,6 +16,8 @@ export class TableGroup {
   readonly offsets: CommittedOffsets
   /** When it showed a sign of life last: a generation or a commit. */
   at = 0
+  /** Its part of the usage for names and members. */
+  bytes = 0
 
   constructor (usage: Usage) {
     this.offsets = new CommittedOffsets(usage)
@@ -92,15 +94,17 @@ export class GroupTable implements StateMachine<GroupEntry> {
     if (group === undefined) {
       this.#groups.set(id, group = new TableGroup(this.#usage))
       this.#usage.groups++
-      this.#usage.bytes += objectBytes + id.length
+      group.bytes = textBytes(id)
+      this.#usage.bytes += objectBytes + group.bytes
     }
     group.at = at
     return group
   }
 
   #change (group: TableGroup, changed: GroupChanged | undefined): void {
-    for (const member of group.changed?.members ?? []) this.#usage.bytes -= memberBytes(member)
-    for (const member of changed?.members ?? []) this.#usage.bytes += memberBytes(member)
+    const growth = changedBytes(changed) - changedBytes(group.changed)
+    group.bytes += growth
+    this.#usage.bytes += growth
     group.changed = changed
   }
 
@@ -119,6 +123,10 @@ export class GroupTable implements StateMachine<GroupEntry> {
     group.offsets.clear()
     this.#groups.delete(id)
     this.#usage.groups--
-    this.#usage.bytes -= objectBytes + id.length
+    this.#usage.bytes -= objectBytes + group.bytes
   }
+}
+
+function changedBytes (changed: GroupChanged | undefined): number {
+  return changed?.members.reduce((bytes, member) => bytes + memberBytes(member), textBytes(changed.protocolType)) ?? 0
 }

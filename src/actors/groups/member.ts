@@ -14,6 +14,8 @@ export const noBytes = new Uint8Array(0)
 
 /** What a member, a newcomer or a group costs besides its strings and bytes: an estimate that keeps many tiny ones bounded too. */
 export const objectBytes = 512
+/** The same for a protocol of a member. */
+const protocolBytes = 128
 
 /** What a JoinGroup says of a member. */
 type Told = Pick<SavedMember, 'sessionTimeoutMs' | 'rebalanceTimeoutMs' | 'protocols'>
@@ -83,16 +85,26 @@ export function toldBy ({ sessionTimeoutMs, rebalanceTimeoutMs, protocols }: Joi
   }
 }
 
-export function memberBytes (member: Omit<SavedMember, 'protocols'> & { readonly protocols: Iterable<readonly [string, Uint8Array]> }): number {
-  const { memberId, instanceId, clientId, clientHost, assignment } = member
-  let bytes = objectBytes + memberId.length + (instanceId?.length ?? 0) + clientId.length + clientHost.length + assignment.length
-  for (const [name, metadata] of member.protocols) bytes += protocolBytes(name, metadata)
+type Protocol = readonly [name: string, metadata: Uint8Array] | JoinGroup['protocols'][number]
+type Joining = Pick<SavedMember, 'instanceId' | 'clientId' | 'clientHost'> & { readonly protocols: Iterable<Protocol> }
+
+/** What a member costs by what its JoinGroup says. Its id is short, and a part of {@link objectBytes}. */
+export function joinBytes ({ instanceId, clientId, clientHost, protocols }: Joining): number {
+  let bytes = objectBytes + textBytes(instanceId, clientId, clientHost)
+  for (const protocol of protocols) {
+    const [name, metadata] = 'name' in protocol ? [protocol.name, protocol.metadata] : protocol
+    bytes += protocolBytes + textBytes(name) + metadata.length
+  }
   return bytes
 }
 
-/** What a protocol costs: an estimate, as {@link objectBytes}. */
-export function protocolBytes (name: string, metadata: Uint8Array): number {
-  return 128 + name.length + metadata.length
+export function memberBytes (member: Joining & Pick<SavedMember, 'assignment'>): number {
+  return joinBytes(member) + member.assignment.length
+}
+
+/** As the log stores them. */
+export function textBytes (...texts: ReadonlyArray<string | null | undefined>): number {
+  return texts.reduce((bytes, text) => bytes + Buffer.byteLength(text ?? ''), 0)
 }
 
 function equalBytes (left: Uint8Array, right: Uint8Array): boolean {

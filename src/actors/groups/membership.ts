@@ -4,7 +4,7 @@ import { ErrorCode } from '../../base/error-code.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
 import type { Usage } from './budget.ts'
 import type { Joined, JoinGroup } from './messages.ts'
-import { type Member, memberBytes, objectBytes } from './member.ts'
+import { joinBytes, type Member, objectBytes } from './member.ts'
 
 export class Membership {
   readonly #members = new Map<string, Member>()
@@ -19,15 +19,17 @@ export class Membership {
 
   /** The member that makes the assignment; empty if there are no members. */
   leader = ''
-  /** Of the members alone. */
-  #bytes = 0
+  #joinBytes = 0
+  #assignmentBytes = 0
 
   constructor (usage: Usage) {
     this.#usage = usage
   }
 
   get size (): number { return this.#members.size }
-  get bytes (): number { return this.#bytes }
+  /** The members with their metadata, without assignments and newcomers. */
+  get joinBytes (): number { return this.#joinBytes }
+  get bytes (): number { return this.#joinBytes + this.#assignmentBytes }
   get (memberId: string): Member | undefined { return this.#members.get(memberId) }
   [Symbol.iterator] (): IterableIterator<Member> { return this.#members.values() }
   /** Newcomers that were told their id and have not come again with it; each until its deadline. */
@@ -156,9 +158,8 @@ export class Membership {
   }
 
   #count (member: Member, sign: 1 | -1): void {
-    const bytes = sign * memberBytes(member)
-    this.#bytes += bytes
-    this.#usage.bytes += bytes
+    this.#joinBytes += sign * joinBytes(member)
+    this.#assignmentBytes += sign * member.assignment.length
     for (const name of member.protocols.keys()) {
       const count = (this.#supporters.get(name) ?? 0) + sign
       if (count === 0) this.#supporters.delete(name)

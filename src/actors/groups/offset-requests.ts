@@ -11,7 +11,7 @@ import { type Budget, Usage } from './budget.ts'
 import { offsetBytes as committedBytes } from './committed-offsets.ts'
 import type { GroupEntry, SavedOffset } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
-import { type Caller, objectBytes } from './member.ts'
+import { type Caller, objectBytes, textBytes } from './member.ts'
 import type { CommittedGroup, GroupReply, ListCommitted, OffsetCommit, OffsetDelete } from './messages.ts'
 import { pendingBytes } from './pending-offsets.ts'
 import { topicsRead } from './subscription.ts'
@@ -63,7 +63,7 @@ export class OffsetRequests {
     if (committed.length === 0) return out.tell(request.replyTo, reply)
     if (group === undefined) {
       added.groups = 1
-      added.bytes += objectBytes + groupId.length
+      added.bytes += objectBytes + textBytes(groupId)
     }
     const fields = { id: groupId, at, topics: committed }
     if (transaction === undefined) return this.#decide([{ kind: 'offsets', ...fields }], added, request, () => reply, out)

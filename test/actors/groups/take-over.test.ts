@@ -296,3 +296,31 @@ t.test('a group that grows too large for the log takes nobody more', t => {
   t.equal(kit.commit({ memberId: 'x', metadata: 'x'.repeat(4_001), groupId: 'h' }), ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
   t.end()
 })
+
+t.test('a group within its limits leaves the rest of the partition to others, also at the next coordinator', t => {
+  const kit = new LogKit({ entryBytesMax: 40_000, bytesMax: 80_000 })
+  const large = { protocols: [{ name: 'range', metadata: new Uint8Array(38_000) }], memberIdRequired: false }
+  let joined = kit.answer('joined', kit.sendJoin(large))
+  for (const groupId of ['h', 'i']) {
+    t.equal(kit.answer('synced', kit.sync(joined, { [joined.memberId]: 'x'.repeat(30_000) })).errorCode, 0)
+    if (groupId === 'i') kit.takeOver()
+    t.equal(kit.answer('joined', kit.sendJoin({ groupId, memberIdRequired: false })).errorCode, 0)
+    joined = kit.answer('joined', kit.sendJoin({ ...large, memberId: joined.memberId }))
+    t.equal(joined.errorCode, 0)
+  }
+  t.end()
+})
+
+t.test('names count for the size of a partition, and its members still rebalance when it is full', t => {
+  for (const name of ['protocolType', 'groupId', 'clientId']) {
+    const kit = new LogKit({ bytesMax: 50_000 })
+    const { memberId } = kit.answer('joined', kit.sendJoin({ memberIdRequired: false }))
+    const codes = Array.from({ length: 10 }, (_, index) => kit.answer('joined', kit.sendJoin({
+      groupId: `other ${index}`, [name]: 'ä'.repeat(5000) + index, memberIdRequired: false
+    })).errorCode)
+    t.same(codes, [0, 0, 0, 0, ...Array(6).fill(ErrorCode.COORDINATOR_NOT_AVAILABLE)], name)
+    for (let partition = 0; kit.commit({ groupId: 'filler', partition }) === 0 && partition < 1000;) partition++
+    t.equal(kit.answer('joined', kit.sendJoin({ memberId })).errorCode, 0)
+  }
+  t.end()
+})
