@@ -5,6 +5,8 @@
  *
  * A question that its leader refuses, because it does not lead any more, or that nobody gets, is asked again for a while: a change of leaders is
  * over within that. Whatever it did the first time, its token makes it do once. Puts and kicks have none: they are asked again only if they were not taken.
+ *
+ * A leader that loses power refuses nothing. Its requests count as undelivered soon after another one leads.
  */
 import { isRepeatable, type JobDone, type UseTubes } from '../actors/jobs/messages.ts'
 import type { TopicsCreated } from '../actors/controller/messages.ts'
@@ -12,6 +14,7 @@ import { ErrorCode } from '../base/error-code.ts'
 import type { ActorId } from '../base/ids.ts'
 import { jobsTopic } from '../base/internal-topics.ts'
 import type { Logger } from '../base/logger.ts'
+import { NumberMap } from '../base/number-map.ts'
 import { type Chance, uint53 } from '../base/prng.ts'
 import type { JobAsker, JobNotice, JobQuestion, JobsPort } from '../net/beanstalk/jobs-port.ts'
 import type { Network } from '../net/kafka/network.ts'
@@ -19,7 +22,7 @@ import type { Asker } from '../net/kafka/open-requests.ts'
 import type { TimeWaiter } from '../net/kafka/request-context.ts'
 import { addressTo, type Leader, leaderOf } from '../net/partition-leaders.ts'
 import type { TellPartition } from '../replica/link-messages.ts'
-import type { Reply, Undeliverable } from '../runtime/actor.ts'
+import { type Reply, type Undeliverable, undeliverable } from '../runtime/actor.ts'
 
 const makeTopicMs = 5000
 /** Between two attempts to have it made. */
@@ -30,6 +33,8 @@ const pauseMs = 50
 const heldMs = 1000
 /** From the first refusal on. */
 const againMsMax = 10_000
+/** How often the term is checked while another broker has requests. A leader that hands over responds within it. */
+const watchMs = 250
 
 export class JobsLeader implements JobsPort, TimeWaiter {
   readonly self: ActorId
@@ -46,6 +51,14 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #problem: string | null = null
   /** Refused ones and those that came behind them, to be asked in this order. */
   #waiting: JobAttempt[] = []
+  /** Requests that another broker has, by their correlation. */
+  readonly #remote = new NumberMap<JobAttempt>()
+  readonly #watcher: TimeWaiter = { timeUp: () => this.#watch() }
+  #isWatching = false
+  /** The term at the last check, and the term before which no request is in flight any more. */
+  #watchedTerm = 0
+  #movedTerm = 0
+  #attempts = 0
 
   /** @param links  to other brokers, of the network actor's thread; a broker that is alone has none, and needs none */
   constructor (network: Network, links: ActorId, chance: Chance, logger: Logger) {
@@ -70,6 +83,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
 
   ask (asker: JobAsker, part: number, question: JobQuestion, waitMs: number): void {
     const attempt = new JobAttempt(this.#network, this, asker, part, question, waitMs)
+    attempt.number = ++this.#attempts
     if (this.#waiting.length > 0) this.#waiting.push(attempt)
     else attempt.ask()
   }
@@ -81,12 +95,46 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   /** Asks whoever leads now. @returns false: nobody does */
-  askLeader (asker: Asker, question: JobQuestion, answerMs: number): boolean {
+  askLeader (attempt: JobAttempt, question: JobQuestion, answerMs: number): boolean {
     const leader = this.#findLeader()
     if (leader === undefined) return false
     const addressed = addressTo(leader, this.#links, question, answerMs)
-    this.#network.ask(asker, 0, addressed.target, addressed.question, 0, answerMs)
+    attempt.term = this.#term
+    const correlation = this.#network.ask(attempt, 0, addressed.target, addressed.question, 0, answerMs)
+    // The response may have come already.
+    if (typeof leader === 'number' || attempt.term === 0) return true
+    attempt.correlation = correlation
+    this.#remote.set(correlation, attempt)
+    this.#keepWatching()
     return true
+  }
+
+  /** The attempt has its response, or will get none. */
+  settled (attempt: JobAttempt): void {
+    if (attempt.correlation !== 0) this.#remote.delete(attempt.correlation)
+    attempt.term = attempt.correlation = 0
+  }
+
+  #keepWatching (): void {
+    if (this.#isWatching || this.#remote.size === 0) return
+    this.#isWatching = true
+    this.#network.onTimer(watchMs, this.#watcher)
+  }
+
+  #watch (): void {
+    this.#isWatching = false
+    this.#findLeader()
+    const term = this.#watchedTerm
+    this.#watchedTerm = this.#term
+    if (term !== this.#movedTerm) {
+      this.#movedTerm = term
+      const stale = this.#remote.values().filter(attempt => attempt.term < term).sort((a, b) => a.number - b.number)
+      for (const attempt of stale) {
+        this.#network.forget(attempt.correlation)
+        attempt.answered(0, undeliverable(attempt.correlation, 'expired'))
+      }
+    }
+    this.#keepWatching()
   }
 
   /** Returns whom to ask, who then knows the tubes of this edge. Undefined: nobody leads now, or the topic is not there. */
@@ -137,10 +185,18 @@ export class JobsLeader implements JobsPort, TimeWaiter {
 }
 
 /** Nothing was done, and another leader may do it, or this one in a moment. */
-const refused: ReadonlySet<number> = new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE])
+const refused: ReadonlySet<number> = new Set([
+  ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.THROTTLING_QUOTA_EXCEEDED
+])
 
 /** One question until it has its answer. */
 class JobAttempt implements Asker {
+  /** Gives the order in which attempts are repeated. */
+  number = 0
+  /** The term of the leader that has the request; 0: it is not in flight. */
+  term = 0
+  /** 0 unless it is in flight to another broker. */
+  correlation = 0
   readonly #network: Network
   readonly #jobs: JobsLeader
   readonly #asker: JobAsker
@@ -174,6 +230,7 @@ class JobAttempt implements Asker {
   }
 
   answered (_part: number, reply: Reply): void {
+    this.#jobs.settled(this)
     if (reply.kind === 'undeliverable') {
       if (!isRepeatable(this.#question) && (reply as Undeliverable).reason !== 'mailbox-full') this.#asker.answered(this.#part, undefined)
       else this.#askAgain()

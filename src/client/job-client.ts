@@ -4,7 +4,6 @@
  */
 import { systemClock } from '../base/clock.ts'
 import { ErrorCode, errorName } from '../base/error-code.ts'
-import { jobsTopic } from '../base/internal-topics.ts'
 import type { RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import { jobFind } from '../protocol/apis/job-find.ts'
 import { jobFinish } from '../protocol/apis/job-finish.ts'
@@ -12,11 +11,13 @@ import { jobPut } from '../protocol/apis/job-put.ts'
 import { jobReserve } from '../protocol/apis/job-reserve.ts'
 import { jobTubes } from '../protocol/apis/job-tubes.ts'
 import { BrokerError, check } from './broker-error.ts'
-import { type Cluster, retrying } from './cluster.ts'
+import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
+import { retrying, startDeadline } from './deadlines.ts'
 import { RingMQError } from './error.ts'
+import { JobLeader, jobsFeature } from './job-leader.ts'
 import { JobWaits } from './job-waits.ts'
-import { askOwn, type OwnFeature } from './own-api.ts'
+import { askOwn } from './own-api.ts'
 
 export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
 
@@ -40,6 +41,8 @@ export interface ClaimedJob {
   readonly ttrMs: number
   /** How often it was reserved, this time included. */
   readonly attempts: number
+  /** How many of these ended by the TTR or a lost worker; 0 below feature level 8. */
+  readonly crashes: number
   readonly body: Uint8Array
 }
 
@@ -56,7 +59,7 @@ export interface ReserveJobs {
   readonly token: number
   /** How long to wait for a first job; not at all by default. */
   readonly waitMs?: number
-  /** Ends the wait. Jobs that come at the same moment are returned. */
+  /** Ends the wait. Jobs that come at the same moment are returned. In an outage it ends within 2 s. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -69,11 +72,15 @@ export interface JobToFinish {
   readonly delayMs?: number
   /** It keeps its own by default. */
   readonly priority?: number | undefined
+  /** A reserved job that becomes ready gets its attempt back. Below feature level 8 it is released as usual. */
+  readonly postpone?: boolean | undefined
 }
 
 const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
 const outcomes: ReadonlyArray<JobToFinish['to']> = ['deleted', 'ready', 'buried', 'extended']
 const tubesMax = 100_000
+/** How long a wait that was aborted still waits for the leader, whose response may bring jobs. */
+const abortMsMax = 2000
 /** What is refused with one of them is certainly not done. */
 const refusals: ReadonlySet<string> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.THROTTLING_QUOTA_EXCEEDED, ErrorCode.KAFKA_STORAGE_ERROR
@@ -84,6 +91,7 @@ type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobF
 interface AskOptions<A extends JobApi> {
   /** Also after a request that may have had its effect; true by default. */
   readonly canRepeat?: boolean
+  /** For a request that waits at the broker. It outlasts the call's deadline, as its response may bring jobs. */
   readonly connect?: (node: number) => Promise<Connection>
   /** Throws where something of the answer is to be asked again. */
   readonly take?: (answer: ResponseToRead<A>) => void
@@ -92,12 +100,12 @@ interface AskOptions<A extends JobApi> {
 export class JobClient {
   readonly #cluster: Cluster
   readonly #waits: JobWaits
-  /** Who leads, as last heard. */
-  #leader: Promise<number> | undefined
+  readonly #leader: JobLeader
 
   constructor (cluster: Cluster) {
     this.#cluster = cluster
     this.#waits = new JobWaits(cluster)
+    this.#leader = new JobLeader(cluster)
   }
 
   /** Puts all of them or none. @returns their ids, in the same order; those of jobs that were there before have `isNew` false */
@@ -121,15 +129,30 @@ export class JobClient {
     const request = (): RequestToWrite<typeof jobReserve> => ({ tubes, limit, token, maxWaitMs: Math.ceil(Math.min(leftMs(), this.#cluster.answerMs / 2)) })
     return await this.#waits.with(async connect => {
       let connection: Connection | undefined
-      // On the same connection it cannot overtake the request.
-      const endWait = (): void => { connection?.ask(jobReserve, 0, { token, endsWait: true }).catch(() => {}) }
-      signal?.addEventListener('abort', endWait)
-      try {
+      const { promise: givenUp, resolve: giveUp } = Promise.withResolvers<ClaimedJob[]>()
+      let cancel: (() => void) | undefined
+      const endWait = (): void => {
+        // On the same connection it cannot overtake the request.
+        connection?.ask(jobReserve, 0, { token, endsWait: true }).catch(() => {})
+        cancel = startDeadline(systemClock.monotonicMs() + abortMsMax, () => {
+          // The broker takes back what it has not sent when the connection ends.
+          connection?.close()
+          giveUp([])
+        })
+      }
+      const options = { connect: async (node: number) => (connection = await connect(node)) }
+      const wait = async (): Promise<ClaimedJob[]> => {
         for (;;) {
-          const { jobs } = await this.#ask(jobReserve, request, { connect: async node => { connection = await connect(node); return connection } })
+          const { jobs } = await this.#ask(jobReserve, request, options)
           if (jobs.length > 0 || leftMs() === 0) return jobs
         }
+      }
+      if (signal?.aborted === true) endWait()
+      signal?.addEventListener('abort', endWait)
+      try {
+        return await Promise.race([givenUp, wait()])
       } finally {
+        cancel?.()
         signal?.removeEventListener('abort', endWait)
       }
     })
@@ -153,8 +176,8 @@ export class JobClient {
       attempts++
       return {
         jobs: open.map(index => {
-          const { id, token, to, delayMs = 0, priority = -1 } = jobs[index]!
-          return { id, token, to: outcomes.indexOf(to), delayMs, priority }
+          const { id, token, to, delayMs = 0, priority = -1, postpone } = jobs[index]!
+          return { id, token, to: outcomes.indexOf(to), delayMs, priority, postpone }
         })
       }
     }, {
@@ -198,37 +221,29 @@ export class JobClient {
     }
   }
 
-  async #ask<A extends JobApi> (api: A, request: () => RequestToWrite<A>, { canRepeat = true, connect = async node => await this.#cluster.to(node), take }: AskOptions<A> = {}): Promise<ResponseToRead<A>> {
+  async #ask<A extends JobApi> (
+    api: A, request: () => RequestToWrite<A>, { canRepeat = true, connect, take }: AskOptions<A> = {}
+  ): Promise<ResponseToRead<A>> {
+    const leader = this.#leader
     let isSent = false
-    return await retrying(this.#cluster.timeoutMs, async () => {
+    return await retrying(this.#cluster.timeoutMs, async inTime => {
       isSent = false
+      const node = await inTime(leader.find())
       try {
-        const connection = await connect(await (this.#leader ??= this.#findLeader()))
+        const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
         isSent = true
-        const answer = await askOwn(connection, api, request(), feature)
+        const asking = leader.watch(node, askOwn(connection, api, request(), jobsFeature))
+        // At the deadline the call fails with its previous error, which may say that nothing was done.
+        const answer = await (canRepeat && connect === undefined ? inTime(asking) : asking)
         check(answer.errorCode, answer.errorMessage)
         take?.(answer)
         return answer
       } catch (error) {
-        this.#leader = undefined
+        leader.doubt(node)
         throw error
       }
     }, error => error instanceof RingMQError && error.canRetry && (canRepeat || !isSent || refusals.has(error.code)))
   }
-
-  async #findLeader (): Promise<number> {
-    const [topic] = await this.#cluster.existingTopics([jobsTopic.name])
-    const leader = topic?.partitions[0]!.leader ?? -1
-    if (leader >= 0) return leader
-    // Whichever broker is asked first has the queue made.
-    if (topic === undefined) {
-      const { errorCode, errorMessage } = await askOwn(await this.#cluster.any(), jobTubes, {}, feature)
-      check(errorCode, errorMessage)
-    }
-    throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker leads the job queue')
-  }
 }
-
-const feature: OwnFeature = { name: 'job queue', level: jobsTopic.level }
 
 const seen = ({ state, ...job }: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({ ...job, state: states[state]! })

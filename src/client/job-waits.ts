@@ -4,9 +4,11 @@
  */
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
+import { ClosedError } from './connection-error.ts'
 import { RingMQError } from './error.ts'
 
 const waitsMax = 1000
+const idleMax = 100
 
 interface Line {
   readonly node: number
@@ -28,19 +30,33 @@ export class JobWaits {
     if (this.#used >= waitsMax) throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests wait for jobs already`, { canRetry: true })
     this.#used++
     let line: Line | undefined
+    let isOver = false
+    let attempts = 0
     try {
       return await run(async node => {
-        if (line?.node !== node || !line.connection.isOpen) {
-          line?.connection.close()
-          line = undefined
-          line = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
-        }
-        return line.connection
+        if (isOver) throw new ClosedError()
+        if (line?.node === node && line.connection.isOpen) return line.connection
+        line?.connection.close()
+        const attempt = ++attempts
+        const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
+        // The caller has not waited for this connection.
+        if (isOver || attempt !== attempts) opened.connection.close()
+        else line = opened
+        return opened.connection
       })
+    } catch (error) {
+      // Its request may still wait at the broker, and would reserve jobs that nobody gets.
+      line?.connection.close()
+      throw error
     } finally {
+      isOver = true
       this.#used--
-      if (line?.connection.isOpen === true) this.#idle.push(line)
+      if (line?.connection.isOpen === true) this.#keep(line)
     }
+  }
+
+  #keep (line: Line): void {
+    if (this.#idle.push(line) > idleMax) this.#idle.shift()!.connection.close()
   }
 
   #takeIdle (node: number): Line | undefined {

@@ -5,8 +5,10 @@
 import { createHash } from 'node:crypto'
 import { clusterAt, type RingMQOptions } from '../client/cluster-at.ts'
 import type { Cluster, ClusterOptions } from '../client/cluster.ts'
+import { ClosedError } from '../client/connection-error.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
 import type { ClaimedJob, JobClient, JobToFinish, SeenJob as JobSeen } from '../client/job-client.ts'
+import { sleep } from '../client/timers.ts'
 import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
 
 /** Options of `new BrokerStorage()`: those of `new RingMQ()`. */
@@ -18,10 +20,19 @@ interface Finishing {
   readonly reject: (error: unknown) => void
 }
 
+interface CallOptions {
+  /** Errors that mean that there is no room. */
+  readonly full?: ReadonlySet<string>
+  /** It waits for jobs, so `close()` does not wait for it. */
+  readonly waits?: boolean
+}
+
 const topicBytesMax = 200
 /** Of the bodies in one request. */
 const putBytesMax = 16 * 2 ** 20
 const finishingMax = 1000
+/** How long `close()` waits for calls in flight. */
+const closeMsMax = 1000
 
 /** Jobs in a cluster of brokers, which clients of beanstalkd see as well. */
 export class BrokerStorage implements JobStorage {
@@ -32,6 +43,11 @@ export class BrokerStorage implements JobStorage {
   #jobs: JobClient | undefined
   /** Jobs to be finished by the next request. */
   #finishing: Finishing[] = []
+  /** Calls in flight, except claims that wait. */
+  readonly #calls = new Set<Promise<unknown>>()
+  #closing: Promise<void> | undefined
+  /** Counts the calls of `close()`, so that `open()` notices one. */
+  #closes = 0
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: BrokerStorageOptions) {
@@ -39,8 +55,12 @@ export class BrokerStorage implements JobStorage {
   }
 
   async open (): Promise<void> {
+    const closes = this.#closes
     // Loaded late, as programs with other storages need none of it.
     const [{ Cluster }, { JobClient }] = await Promise.all([import('../client/cluster.ts'), import('../client/job-client.ts')])
+    await this.#closing
+    if (this.#closes !== closes) throw new ClosedError()
+    this.#cluster?.close()
     this.#cluster = new Cluster(this.#options)
     this.#jobs = new JobClient(this.#cluster)
     try {
@@ -52,9 +72,20 @@ export class BrokerStorage implements JobStorage {
     }
   }
 
+  /** Calls in flight get a second to finish. Then they fail with CLOSED, as waiting claims and later calls do. */
   async close (): Promise<void> {
-    this.#cluster?.close()
+    this.#closes++
+    const cluster = this.#cluster
+    this.#sendFinishing()
     this.#jobs = this.#cluster = undefined
+    if (cluster !== undefined) this.#closing = this.#drain().then(() => cluster.close())
+    await this.#closing
+  }
+
+  async #drain (): Promise<void> {
+    const drained = new AbortController()
+    await Promise.race([Promise.allSettled(this.#calls), sleep(closeMsMax, drained.signal)])
+    drained.abort()
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
@@ -64,7 +95,7 @@ export class BrokerStorage implements JobStorage {
       let end = start + 1
       for (let bytes = toPut[start]!.body.length; end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;) end++
       const put = toPut.slice(start, end)
-      ids.push(...(await this.#ask(async client => await client.put(put), fullErrors)).map(({ id }) => id))
+      ids.push(...(await this.#ask(async client => await client.put(put), { full: fullErrors })).map(({ id }) => id))
       start = end
     }
     return ids
@@ -74,7 +105,9 @@ export class BrokerStorage implements JobStorage {
     if (count === 0) return []
     const tubes = topics.map(tubeOf)
     const wait = waiting === undefined ? {} : { waitMs: Infinity, signal: waiting }
-    return (await this.#ask(async client => await client.reserve(tubes, { limit: count, token: numberOf(token), ...wait }))).map(stored)
+    const options = { limit: count, token: numberOf(token), ...wait }
+    const waits = waiting !== undefined
+    return (await this.#ask(async client => await client.reserve(tubes, options), { waits })).map(stored)
   }
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
@@ -125,18 +158,22 @@ export class BrokerStorage implements JobStorage {
     )
   }
 
-  /** @param full  errors that mean that there is no room */
-  async #ask<T> (ask: (client: JobClient) => Promise<T>, full?: ReadonlySet<string>): Promise<T> {
+  async #ask<T> (ask: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
     // What was asked for before is done before.
     this.#sendFinishing()
-    return await this.#client(ask, full)
+    return await this.#client(ask, options)
   }
 
-  async #client<T> (ask: (client: JobClient) => Promise<T>, full?: ReadonlySet<string>): Promise<T> {
+  async #client<T> (ask: (client: JobClient) => Promise<T>, { full, waits = false }: CallOptions = {}): Promise<T> {
+    if (this.#jobs === undefined) throw new ClosedError()
+    const call = ask(this.#jobs)
+    if (!waits) this.#calls.add(call)
     try {
-      return await ask(this.#jobs!)
+      return await call
     } catch (error) {
       throw failure(error, full)
+    } finally {
+      this.#calls.delete(call)
     }
   }
 }
@@ -152,8 +189,9 @@ function numberOf (token: string): number {
   return (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
 }
 
-const stored = ({ id, tube, body, priority, ttrMs, attempts }: ClaimedJob): StoredJob =>
-  ({ id, topic: tube, body: Buffer.from(body.buffer, body.byteOffset, body.length), priority, ttrMs, attempts })
+const stored = ({ id, tube, body, priority, ttrMs, attempts, crashes }: ClaimedJob): StoredJob => ({
+  id, topic: tube, body: Buffer.from(body.buffer, body.byteOffset, body.length), priority, ttrMs, attempts, crashes
+})
 
 const seen = (job: JobSeen): SeenJob => ({ ...stored(job), state: job.state, remainingMs: job.remainingMs })
 

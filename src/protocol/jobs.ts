@@ -13,5 +13,7 @@ export const reservedJob = {
   priority: int64(),
   ttrMs: int64(),
   /** How often it was reserved, this time included. */
-  attempts: int32()
+  attempts: int32(),
+  /** How many of these ended by the TTR or a lost worker. Counted from feature level 8 on. */
+  crashes: int32().tagged(0)
 }

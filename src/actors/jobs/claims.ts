@@ -19,6 +19,7 @@ import type { PendingReplica } from '../pending/ports.ts'
 import type { Confirmed } from './confirmed.ts'
 import { type JobBodies, jobBytes } from './job-bodies.ts'
 import type { JobEntries } from './job-entries.ts'
+import type { JobLimits } from './job-limits.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts'
 import type { Reservations } from './reservations.ts'
 import type { Tube, Tubes } from './tubes.ts'
@@ -61,6 +62,7 @@ export interface ClaimsOptions {
   readonly bodies: JobBodies
   readonly reservations: Reservations
   readonly confirmed: Confirmed
+  readonly jobLimits: JobLimits
   /** Takes a busy job out of its tube's order until it is free. */
   readonly setAside: (row: number) => void
   /** Of a reservation that begins now; monotonic. */
@@ -86,13 +88,16 @@ export class Claims {
   /** Something is to be given out at the end of a turn. */
   get isDue (): boolean { return this.#fresh.size > 0 || this.#picked.length > 0 }
 
+  /** Whether the claim with this token still waits for jobs, or for their commit. */
+  has (token: number): boolean { return this.#byToken.get(token) !== undefined }
+
   take (request: ClaimJobs, out: Outbox): void {
     this.#open.add(request)
     const { tubes: names, token, waitMs } = request
     if (this.#isRepeated(request, out)) return
     // It could not be told whether there is a job.
     if (waitMs <= 0 && !this.#options.replica.canAppend) return this.#answer(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
-    if (this.#byToken.size >= claimsMax) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    if (this.#isFull(names)) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
     const tubes = names.map(name => this.#options.tubes().get(name))
     const claim: Claim = { request, tubes, limit: Math.min(Math.max(1, request.limit), claimJobsMax), jobs: [], bytes: 0, open: 0, isEnded: waitMs <= 0, isAbandoned: false, timer: undefined }
     this.#byToken.set(token, claim)
@@ -100,7 +105,7 @@ export class Claims {
     if (claim.isEnded) {
       // Somebody else works on the job: it is looked at again then.
       if (this.#aside === -1) return this.#settle(claim, out)
-      this.#byToken.delete(token)
+      this.#forget(claim)
       return this.#options.busy.wait(this.#aside, () => this.take(request, out))
     }
     for (const tube of tubes) tube.waiting.add(claim)
@@ -111,6 +116,7 @@ export class Claims {
   takeOne (request: ClaimJob, row: number, out: Outbox): void {
     this.#open.add(request)
     if (this.#isRepeated(request, out)) return
+    if (this.#isFull([])) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
     const claim: Claim = { request, tubes: [], limit: 1, jobs: [], bytes: 0, open: 0, isEnded: true, isAbandoned: false, timer: undefined }
     this.#byToken.set(request.token, claim)
     if (row === -1) this.#settle(claim, out)
@@ -125,7 +131,7 @@ export class Claims {
     if (claim.open === 0) this.#settle(claim, out)
   }
 
-  /** As {@link end}, and what comes goes back to its tube. */
+  /** As {@link end}, and what comes goes back to its tube with its attempt: no worker has seen it. */
   abandon (token: number, out: Outbox): void {
     const claim = this.#byToken.get(token)
     if (claim === undefined) return
@@ -165,12 +171,21 @@ export class Claims {
     for (const request of this.#open.takeAll()) answer(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
   }
 
+  #isFull (names: readonly string[]): boolean {
+    const { reservations, jobLimits: { reservationsMax, tubesMax } } = this.#options
+    if (this.#byToken.size >= claimsMax || reservations.count >= reservationsMax) return true
+    // A claim makes the tubes that it names. It has a margin, so that workers can wait while puts are at their limit.
+    const tubes = this.#options.tubes()
+    return tubes.count + names.length > 1.5 * tubesMax && names.some(name => tubes.find(name) === undefined)
+  }
+
   /** Who did not get the answer asks again with the same token, and gets the same jobs, each with its whole time. */
   #isRepeated (request: ClaimJobs | ClaimJob, out: Outbox): boolean {
     const open = this.#byToken.get(request.token)
     if (open !== undefined) {
       this.#open.delete(open.request)
       open.request = request
+      open.isAbandoned = false
       return true
     }
     const { reservations, bodies, busy, store, deadlineOf, confirmed } = this.#options
@@ -183,7 +198,7 @@ export class Claims {
       busy.wait(underWay.row, retake)
       return true
     }
-    for (const reservation of again) reservations.extend(reservation, deadlineOf(reservation.row))
+    reservations.restart(request.token, deadlineOf)
     const rows = again.map(({ row }) => row)
     const { rows: table } = store()
     const jobs = rows.map(row => describe(row, store()))
@@ -192,6 +207,7 @@ export class Claims {
       confirmed.add(out, () => {
         // Their time may be over by now.
         if (!rows.every((row, i) => !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token)) return retake()
+        reservations.restart(request.token, deadlineOf)
         const isRead = rows.every((_, i) => read[i] !== undefined)
         this.#answer(request, isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR, isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [], out)
       })
@@ -252,13 +268,12 @@ export class Claims {
   }
 
   #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
-    const { entries, store, reservations } = this.#options
+    const { entries, store } = this.#options
     const { token } = claim.request
     const attempts = store().rows.jobs!.attempts(row) + 1
     entries.change(row, { state: RowState.reserved, token, attempts }, () => {
       claim.open--
-      if (claim.isAbandoned) reservations.abandon(token)
-      else claim.jobs.push({ ...describe(row, store()), body })
+      claim.jobs.push({ ...describe(row, store()), body })
       this.#goOn(claim, out)
     })
   }
@@ -276,15 +291,28 @@ export class Claims {
   }
 
   #settle (claim: Claim, out: Outbox): void {
-    const { confirmed } = this.#options
+    const { confirmed, reservations, deadlineOf, busy } = this.#options
     const { request, jobs } = claim
-    this.#byToken.delete(request.token)
     if (claim.timer !== undefined) out.cancel(claim.timer)
+    this.#forget(claim)
+    if (claim.isAbandoned) reservations.abandon(request.token, 'postponed')
+    else if (jobs.length > 0) {
+      // The first jobs may have been committed long before the last ones.
+      reservations.restart(request.token, deadlineOf)
+      return this.#answer(request, ErrorCode.NONE, jobs, out)
+    }
+    // That there is nothing is true only while this replica leads, and once the claims that took the last jobs are
+    // committed.
+    const answerNothing = (): void => confirmed.add(out, () => this.#answer(request, ErrorCode.NONE, [], out))
+    const row = claim.tubes.map(tube => tube.lastPicked('ready')).find(row => busy.has(row))
+    if (row === undefined) answerNothing()
+    else busy.wait(row, answerNothing)
+  }
+
+  #forget (claim: Claim): void {
+    this.#byToken.delete(claim.request.token)
     this.#leave(claim)
     for (const tube of claim.tubes) this.#options.tubes().drop(tube)
-    if (jobs.length > 0) return this.#answer(request, ErrorCode.NONE, jobs, out)
-    // That there is nothing may be true no more.
-    confirmed.add(out, () => this.#answer(claim.request, ErrorCode.NONE, jobs, out))
   }
 
   #answer (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
@@ -300,7 +328,14 @@ function answer ({ replyTo, correlation }: ClaimJobs | ClaimJob, errorCode: numb
   out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode, jobs })
 }
 
-function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob, 'body'> {
+export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob, 'body'> {
   const jobs = rows.jobs!
-  return { id: rows.id(row), tube: jobs.tube(row), priority: jobs.priority(row), ttrMs: jobs.ttrMs(row), attempts: jobs.attempts(row) }
+  return {
+    id: rows.id(row),
+    tube: jobs.tube(row),
+    priority: jobs.priority(row),
+    ttrMs: jobs.ttrMs(row),
+    attempts: jobs.attempts(row),
+    crashes: jobs.crashes(row)
+  }
 }

@@ -91,13 +91,13 @@ const claimJobs: MessageCodec<ClaimJobs> = {
   }
 }
 
-/** correlation u32 | error code i32 | jobs: id f64 | priority f64 | ttr seconds f64 | attempts i32 | tube | body */
+/** correlation u32 | error code i32 | jobs: id f64 | priority f64 | ttr ms f64 | attempts, crashes i32 | tube | body */
 const jobsClaimed: MessageCodec<JobsClaimed> = {
   kind: 'jobs-claimed',
   code: 33,
   size: ({ jobs }) => {
     let bytes = 12
-    for (const { tube, body } of jobs) bytes += 32 + textBytes(tube) + body.length
+    for (const { tube, body } of jobs) bytes += 36 + textBytes(tube) + body.length
     return bytes
   },
   write: ({ correlation, errorCode, jobs }, memory, offset) => {
@@ -105,11 +105,12 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
     fields.putInt32(correlation)
     fields.putInt32(errorCode)
     fields.putInt32(jobs.length)
-    for (const { id, priority, ttrMs, attempts, tube, body } of jobs) {
+    for (const { id, priority, ttrMs, attempts, crashes = 0, tube, body } of jobs) {
       fields.putFloat64(id)
       fields.putFloat64(priority)
       fields.putFloat64(ttrMs)
       fields.putInt32(attempts)
+      fields.putInt32(crashes)
       fields.putText(tube)
       fields.putBytes(body)
     }
@@ -120,26 +121,38 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
       kind: 'jobs-claimed',
       correlation: fields.uint32(),
       errorCode: fields.int32(),
-      jobs: fields.list(() => ({ id: fields.float64(), priority: fields.float64(), ttrMs: fields.float64(), attempts: fields.int32(), tube: fields.text()!, body: fields.bytes() }))
+      jobs: fields.list(() => ({
+        id: fields.float64(),
+        priority: fields.float64(),
+        ttrMs: fields.float64(),
+        attempts: fields.int32(),
+        crashes: fields.int32(),
+        tube: fields.text()!,
+        body: fields.bytes()
+      }))
     }
   }
 }
 
 const targets = ['deleted', 'ready', 'buried'] as const
 
-/** 0 replyTo u32 | 4 correlation u32 | 8 id f64 | 16 token f64 | 24 delay ms f64 | 32 priority f64 | 40 to u32 */
+/**
+ * 0 replyTo u32 | 4 correlation u32 | 8 id f64 | 16 token f64 | 24 delay ms f64 | 32 priority f64 | 40 to u16 |
+ * 42 postpone u16
+ */
 const finishJob: MessageCodec<FinishJob> = {
   kind: 'finish-job',
   code: 34,
   size: () => 44,
-  write: ({ replyTo, correlation, id, token, delayMs, priority, to }, { view }, offset) => {
+  write: ({ replyTo, correlation, id, token, delayMs, priority, to, postpone }, { view }, offset) => {
     view.setUint32(offset, replyTo, true)
     view.setUint32(offset + 4, correlation, true)
     view.setFloat64(offset + 8, id, true)
     view.setFloat64(offset + 16, token, true)
     view.setFloat64(offset + 24, delayMs, true)
     view.setFloat64(offset + 32, priority, true)
-    view.setUint32(offset + 40, targets.indexOf(to), true)
+    view.setUint16(offset + 40, targets.indexOf(to), true)
+    view.setUint16(offset + 42, postpone === true ? 1 : 0, true)
   },
   read: ({ view }, offset) => ({
     kind: 'finish-job',
@@ -149,7 +162,8 @@ const finishJob: MessageCodec<FinishJob> = {
     token: view.getFloat64(offset + 16, true),
     delayMs: view.getFloat64(offset + 24, true),
     priority: view.getFloat64(offset + 32, true),
-    to: targets[view.getUint32(offset + 40, true)]!
+    to: targets[view.getUint16(offset + 40, true)]!,
+    postpone: view.getUint16(offset + 42, true) === 1
   })
 }
 

@@ -1,5 +1,7 @@
 /** What other brokers may ask the leader of `__jobs`, and what it answers, field by field: none of it is believed before it was looked at. */
-import { type Guard, integerOf, isAmount, isBoolean, isBytes, listOf, objectOf, oneOf } from '../../base/guards.ts'
+import {
+  type Guard, integerOf, isAmount, isBoolean, isBytes, listOf, objectOf, oneOf, optional
+} from '../../base/guards.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { foreignKind as kind } from '../../replica/foreign-kind.ts'
 import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
@@ -14,6 +16,8 @@ type Answer = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesLis
 /** More than anybody asks for at once: what is longer is garbage. */
 const listMax = 1_000_000
 const isCount = integerOf(0)
+const mayCount = optional(isCount)
+const mayFlag = optional(isBoolean)
 const isId = integerOf(1)
 const isUint32 = integerOf(0, 2 ** 32 - 1)
 /** In bytes of UTF-8 it may have 200, which the leader's log has room for. */
@@ -25,7 +29,9 @@ const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 const isOwnId: Guard<string> = (value): value is string => typeof value === 'string' && Buffer.byteLength(value) <= ownIdBytesMax
 
 const newJob: Guard<NewJob> = objectOf<NewJob>({ tube: isTube, priority: isUint32, delayMs: isAmount, ttrMs: integerOf(1, ttrMsMax), ownId: isOwnId, body: isBytes })
-const described = { id: isId, tube: isTube, priority: isUint32, ttrMs: isCount, attempts: isCount, body: isBytes }
+const described = {
+  id: isId, tube: isTube, priority: isUint32, ttrMs: isCount, attempts: isCount, crashes: mayCount, body: isBytes
+}
 const claimedJob = objectOf<ClaimedJob>(described)
 const seenJob = objectOf<SeenJob>({
   ...described, state: isState, createdMs: isAmount, delayMs: isAmount, remainingMs: isAmount, reserves: isCount, timeouts: isCount, releases: isCount, buries: isCount, kicks: isCount
@@ -55,14 +61,21 @@ const kinds: Readonly<Record<JobMessage['kind'] | Answer['kind'], ForeignKind>> 
   'put-jobs': kind<PutJobs>({ jobs: listOf(newJob, listMax) }, 'jobs-put'),
   'claim-jobs': kind<ClaimJobs>({ tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount }, 'jobs-claimed'),
   'claim-job': kind<ClaimJob>({ id: isCount, token: isId }, 'jobs-claimed'),
-  'finish-job': kind<FinishJob>({ id: isCount, token: isCount, to: oneOf('deleted', 'ready', 'buried'), delayMs: isAmount, priority: integerOf(-1, 2 ** 32 - 1) }, 'job-done'),
+  'finish-job': kind<FinishJob>({
+    id: isCount,
+    token: isCount,
+    to: oneOf('deleted', 'ready', 'buried'),
+    delayMs: isAmount,
+    priority: integerOf(-1, 2 ** 32 - 1),
+    postpone: mayFlag
+  }, 'job-done'),
   'extend-job': kind<ExtendJob>({ id: isCount, token: isCount }, 'job-done'),
   'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount }, 'jobs-kicked'),
   'find-job': kind<FindJob>({ id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean }, 'job-found'),
   'pause-tube': kind<PauseTube>({ tube: isTube, pauseMs: isAmount }, 'job-done'),
   'list-tubes': kind<ListTubes>({ tube: isTubeOrNone, limit: isCount }, 'tubes-listed'),
-  'end-claim': kind<EndClaim>({ token: isId }),
-  'abandon-jobs': kind<AbandonJobs>({ tokens: listOf(isId, listMax) }, 'job-done'),
+  'end-claim': kind<EndClaim>({ token: isId, isAbandoned: mayFlag }),
+  'abandon-jobs': kind<AbandonJobs>({ tokens: listOf(isId, listMax), postpone: mayFlag }, 'job-done'),
   'use-tubes': kind<UseTubes>({ from: integerOf<ActorId>(0), tubes: listOf(tubeUse, listMax) }),
 
   'jobs-put': kind<JobsPut>({ errorCode: isErrorCode, ids: listOf(isId, listMax), known: listOf(isCount, listMax) }),

@@ -53,6 +53,7 @@ export class JobEntries {
     if (columns.priority !== undefined) which |= Changed.priority
     if (columns.attempts !== undefined) which |= Changed.attempts
     if (columns.token !== undefined) which |= Changed.token
+    if (columns.crashes !== undefined) which |= Changed.crashes
     this.#changes.change(this.#rows().id(row), which, columns)
     this.#busy.wait(row, taken)
   }

@@ -14,7 +14,7 @@
 import { ErrorCode } from '../../base/error-code.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
-import type { JobColumns } from '../../pending/entries.ts'
+import { featureRange } from '../../base/versions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, Reply, TimerId } from '../../runtime/actor.ts'
@@ -24,14 +24,18 @@ import type { PendingReads } from '../pending/reads.ts'
 import { Claims, type Claim, type ClaimOver, type JobAgain } from './claims.ts'
 import { Confirmed } from './confirmed.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
+import { JobChanges } from './job-changes.ts'
 import { JobEntries } from './job-entries.ts'
-import type { JobLimits } from './job-limits.ts'
-import { type JobHistory, JobViews } from './job-views.ts'
+import { JobHistories } from './job-histories.ts'
+import { type JobLimits, jobLimitsOf } from './job-limits.ts'
+import { JobViews } from './job-views.ts'
 import {
-  isRepeatable, refuse, type AbandonJobs, type ClaimJob, type ExtendJob, type FinishJob, type JobDone, type JobMessage, type JobRequest, type JobsKicked, type JobsPut, type KickJobs, type PauseTube
+  isRepeatable, refuse, type AbandonJobs, type ClaimJob, type ExtendJob, type FindJob, type FinishJob, type JobDone,
+  type JobMessage, type JobRequest, type JobsKicked, type JobsPut, type KickJobs, type ListTubes
 } from './messages.ts'
-import { atOnce, NewJobs, type Put } from './new-jobs.ts'
-import { abandoned, Reservations } from './reservations.ts'
+import { NewJobs, type Put } from './new-jobs.ts'
+import { Pauses } from './pauses.ts'
+import { Reservations } from './reservations.ts'
 import { type JobCounts, type Tube, Tubes } from './tubes.ts'
 import { Unanswered } from './unanswered.ts'
 
@@ -41,8 +45,6 @@ const rowsPerTurn = 65_536
 const kicksPerTurn = 8192
 /** Reservations that one turn ends. */
 const overduePerTurn = 8192
-/** Ids of pauses are above those of all jobs. */
-const pauseIds = 2 ** 52
 /** How often is looked what has become due, at least: the date may jump. */
 const lookMsMax = 1000
 /** The soonest that it is looked again. */
@@ -71,7 +73,7 @@ export interface JobQueueOptions extends JobSettings {
   readonly limits: () => { readonly pendingRowsMax: number }
 }
 
-interface Kick { readonly request: KickJobs, count: number, takesDelayed: boolean }
+interface Kick { readonly request: KickJobs, count: number, readonly from: 'buried' | 'delayed' }
 
 export class JobQueue {
   readonly #replica: PendingReplica
@@ -83,16 +85,14 @@ export class JobQueue {
   readonly #claims: Claims
   readonly #views: JobViews
   readonly #newJobs: NewJobs
-  readonly #histories = new Map<number, JobHistory>()
+  readonly #histories: JobHistories
+  readonly #changes: JobChanges
+  readonly #pauses: Pauses
   #store!: PendingStore
   #tubes!: Tubes<Claim>
   /** Rows below it are in their tubes. */
   #begun = 0
   #isReady = false
-  /** By tube: requests for a pause that wait for the row of the one before. */
-  readonly #pausing = new Map<string, PauseTube[]>()
-  /** Above the ids of all pauses that there are. */
-  #nextPause = pauseIds
   readonly #open = new Unanswered<JobRequest>()
   #now = 0
   #dateMs = 0
@@ -101,17 +101,38 @@ export class JobQueue {
   #timer: TimerId | undefined
 
   constructor (options: JobQueueOptions, busy: BusyRows) {
-    const { replica, reads } = options
+    const { replica, reads, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
     this.#replica = replica
     this.#busy = busy
     this.#entries = new JobEntries(replica, busy, () => this.#store.rows)
     this.#bodies = new JobBodies(replica, reads)
     this.#confirmed = new Confirmed(replica)
-    const parts = { replica, busy, store: () => this.#store, tubes: () => this.#tubes, entries: this.#entries, bodies: this.#bodies, reservations: this.#reservations, confirmed: this.#confirmed }
+    this.#histories = new JobHistories(jobLimits.historiesMax)
+    const parts = {
+      replica,
+      busy,
+      jobLimits,
+      store: () => this.#store,
+      rows: () => this.#store.rows,
+      tubes: () => this.#tubes,
+      dateMs: () => this.#dateMs,
+      entries: this.#entries,
+      bodies: this.#bodies,
+      reservations: this.#reservations,
+      confirmed: this.#confirmed,
+      histories: this.#histories
+    }
     this.#claims = new Claims({ ...parts, deadlineOf: row => this.#deadlineOf(row), setAside: row => this.#setAside(row) })
-    this.#views = new JobViews({ ...parts, histories: this.#histories })
+    this.#views = new JobViews(parts)
+    this.#changes = new JobChanges({ ...parts, featureLevel })
     const { state, limits } = options
     this.#newJobs = new NewJobs({ ...parts, state, limits, answer: (put, out) => this.#answerPut(put, out), refuse: (request, errorCode, out) => this.#refuse(request, errorCode, out) })
+    this.#pauses = new Pauses({
+      ...parts,
+      newJobs: this.#newJobs,
+      done: (request, isDone, out) => this.#done(request, isDone, out),
+      fail: (request, out) => this.#fail(request, out)
+    })
   }
 
   /** Of all tubes. */
@@ -153,7 +174,7 @@ export class JobQueue {
     this.#claims.stop(out)
     // Whether a job was put nobody knows: it must not be put again as if it was not.
     for (const request of this.#open.takeAll()) refuse(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
-    this.#pausing.clear()
+    this.#pauses.stop()
     this.#newJobs.stop()
     this.#entries.clear()
     this.#bodies.stop()
@@ -175,8 +196,9 @@ export class JobQueue {
     this.setTime(now, dateMs)
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
-      if (message.kind === 'end-claim') this.#claims.end(message.token, out)
-      else this.#views.use(message, now)
+      if (message.kind === 'use-tubes') this.#views.use(message, now)
+      else if (message.isAbandoned === true) this.#claims.abandon(message.token, out)
+      else this.#claims.end(message.token, out)
       return
     }
     if (!this.#isReady) return refuse(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
@@ -189,9 +211,9 @@ export class JobQueue {
       case 'finish-job': return this.#finish(message, out)
       case 'extend-job': return this.#extend(message, out)
       case 'abandon-jobs': return this.#abandon(message, out)
-      case 'kick-jobs': return this.#kick({ request: message, count: 0, takesDelayed: this.#tubes.find(message.tube)?.buried.count === 0 }, out)
-      case 'pause-tube': return this.#pause(message, out)
-      default: this.#confirmed.add(out, () => this.#views.answer(message, now, dateMs, out, reply => this.#answer(message, reply, out)))
+      case 'kick-jobs': return this.#beginKick(message, out)
+      case 'pause-tube': return this.#pauses.ask(message, out)
+      default: this.#read(message, out)
     }
   }
 
@@ -202,7 +224,18 @@ export class JobQueue {
 
   #answerPut ({ request, ids, known }: Put, out: Outbox): void {
     if (request.kind === 'put-jobs') this.#answer(request, { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known } as JobsPut, out)
-    else this.#done(request, true, out)
+    else this.#pauses.stored(request, out)
+  }
+
+  #read (request: FindJob | ListTubes, out: Outbox): void {
+    const read = (): void => this.#confirmed.add(out, () => {
+      this.#views.answer(request, this.#now, this.#dateMs, out, reply => this.#answer(request, reply, out))
+    })
+    // A job with an entry in flight is missing from the order of its state, although nothing is committed yet.
+    const byState = request.kind === 'find-job' && request.id === 0 && request.state !== 'reserved'
+    const row = byState ? this.#tubes.find(request.tube)?.lastPicked(request.state) ?? -1 : -1
+    if (this.#busy.has(row)) this.#busy.wait(row, read)
+    else read()
   }
 
   /** @param isRepeated  it was done before, by the same token */
@@ -224,7 +257,7 @@ export class JobQueue {
   }
 
   #finish (request: FinishJob, out: Outbox): void {
-    const { id, token, to, delayMs, priority } = request
+    const { id, token, to } = request
     const { rows, outcomes } = this.#store
     const row = rows.find(id)
     // Who is not told that it is done asks again.
@@ -237,19 +270,9 @@ export class JobQueue {
     const isKick = !isHeld && to === 'ready'
     if ((isHeld && jobs.token(row) !== token) || state === RowState.pause || (isKick && !this.#tubes.isKickable(row))) return this.#done(request, false, out)
     if (!this.#replica.canAppend) return this.#fail(request, out)
-    const tube = this.#tubes.pick(row)!
-    if (to === 'deleted') {
-      tube.totals.deleted++
-      this.#entries.end(row, token, () => this.#done(request, true, out))
-    } else {
-      const history = this.#historyOf(id)
-      const due = to === 'buried' ? this.#dateMs : delayMs > 0 ? this.#dateMs + delayMs : atOnce
-      const columns = isKick ? { ...this.#kicked(row, history), due } : { due, state: to === 'buried' ? RowState.buried : RowState.job }
-      if (to === 'buried') history.buries++
-      else if (!isKick) history.releases++
-      history.delayMs = delayMs
-      this.#entries.change(row, priority === -1 ? columns : { ...columns, priority }, () => this.#done(request, true, out))
-    }
+    const committed = (): void => this.#done(request, true, out)
+    if (to === 'deleted') this.#changes.delete(row, token, committed)
+    else this.#changes.move(row, request, committed)
     out.turnEnd()
   }
 
@@ -263,18 +286,34 @@ export class JobQueue {
     const row = this.#store.rows.find(request.id)
     if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#extend(request, out))
     const reservation = this.#reservations.of(row)
-    const isHeld = reservation !== undefined && reservation.token === request.token
-    if (isHeld) this.#reservations.extend(reservation, this.#deadlineOf(row))
+    if (reservation?.token !== request.token || reservation.abandoned !== undefined) {
+      return this.#done(request, false, out)
+    }
+    this.#reservations.extend(reservation, this.#deadlineOf(row))
     // If another replica leads by now, its deadline is another one.
-    this.#confirmed.add(out, () => this.#answer(request, { kind: 'job-done', correlation: request.correlation, errorCode: ErrorCode.NONE, isDone: isHeld, isRepeated: false } as JobDone, out))
+    this.#confirmed.add(out, () => {
+      const isHeld = this.#reservations.of(row) === reservation && reservation.abandoned === undefined
+      if (!isHeld || this.#busy.has(row)) return this.#extend(request, out)
+      // The worker counts its TTR from the response, however long the confirmation took.
+      this.#reservations.extend(reservation, this.#deadlineOf(row))
+      this.#done(request, true, out)
+    })
+  }
+
+  #beginKick (request: KickJobs, out: Outbox): void {
+    const tube = this.#tubes.find(request.tube)
+    // Whether a job is buried depends on the entries in flight.
+    const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
+    if (this.#busy.has(row)) this.#busy.wait(row, () => this.#beginKick(request, out))
+    else this.#kick({ request, count: 0, from: tube?.counts.buried === 0 ? 'delayed' : 'buried' }, out)
   }
 
   /** A piece in each turn, as there may be millions. */
   #kick (kick: Kick, out: Outbox): void {
     const { request } = kick
-    const tube = this.#tubes.find(request.tube)
     const wanted = Math.min(kicksPerTurn, request.limit - kick.count)
-    const heap = kick.takesDelayed ? tube?.delayed : tube?.buried
+    const heap = this.#tubes.find(request.tube)?.[kick.from]
+    if (kick.count === 0 && !this.#replica.canAppend) return this.#fail(request, out)
     let open = 0
     let busy = -1
     for (let row = heap?.first ?? -1; row !== -1 && open < wanted && this.#replica.canAppend; row = heap!.first) {
@@ -283,9 +322,8 @@ export class JobQueue {
         busy = row
         continue
       }
-      this.#tubes.pick(row)
       open++
-      this.#entries.change(row, this.#kicked(row, this.#historyOf(this.#store.rows.id(row))), () => {
+      this.#changes.kick(row, () => {
         kick.count++
         if (--open === 0) this.#kick(kick, out)
       })
@@ -295,51 +333,20 @@ export class JobQueue {
     else this.#confirmed.add(out, () => this.#answer(request, { kind: 'jobs-kicked', correlation: request.correlation, errorCode: ErrorCode.NONE, count: kick.count } as JobsKicked, out))
   }
 
-  /** Returns the columns of a job that is kicked. One that was buried is tried as often as a new one. */
-  #kicked (row: number, history: JobHistory): Partial<JobColumns> {
-    const { rows } = this.#store
-    const columns = { due: atOnce, state: RowState.job }
-    history.kicks++
-    if (rows.state(row) !== RowState.buried) return columns
-    history.earlierAttempts += rows.jobs!.attempts(row)
-    return { ...columns, attempts: 0 }
-  }
-
-  #pause (request: PauseTube, out: Outbox): void {
-    const { pauseMs, tube: name } = request
-    const tube = this.#tubes.find(name)
-    if (tube === undefined) return this.#done(request, false, out)
-    const { pause } = tube
-    // Its row is on its way: the next one changes that.
-    const others = this.#pausing.get(name)
-    if (others !== undefined) {
-      others.push(request)
-      return
-    }
-    if (pause !== -1 && this.#busy.has(pause)) return this.#busy.wait(pause, () => this.#pause(request, out))
-    if (!this.#replica.canAppend) return this.#fail(request, out)
-    tube.totals.pauses++
-    const taken = (): void => this.#done(request, true, out)
-    if (pause === -1 && pauseMs <= 0) return taken()
-    const due = this.#dateMs + pauseMs
-    tube.pauseMs = pauseMs
-    if (pause !== -1) pauseMs > 0 ? this.#entries.change(pause, { due }, taken) : this.#entries.end(pause, 0, taken)
-    else {
-      this.#newJobs.putPause(this.#nextPause++, request, this.#dateMs)
-      this.#pausing.set(name, [])
-    }
-    out.turnEnd()
-  }
-
-  /** Whoever had these jobs is gone: their time is over. */
+  /** The worker is gone. The response waits for the commit, so the request is repeated if the leader changes before. */
   #abandon (request: AbandonJobs, out: Outbox): void {
     for (const token of request.tokens) {
+      this.#reservations.abandon(token, request.postpone === true ? 'postponed' : 'lost')
       this.#claims.abandon(token, out)
-      this.#reservations.abandon(token)
     }
     this.#look(out)
+    const held = request.tokens.flatMap(token => this.#reservations.with(token))
     // If another replica leads by now, it does not know that.
-    this.#confirmed.add(out, () => this.#done(request, true, out))
+    if (held.length === 0) return this.#confirmed.add(out, () => this.#done(request, true, out))
+    const inFlight = held.filter(({ row }) => this.#busy.has(row))
+    let open = inFlight.length
+    if (open === 0) this.#fail(request, out)
+    for (const { row } of inFlight) this.#busy.wait(row, () => { if (--open === 0) this.#abandon(request, out) })
   }
 
   /** Nothing can be written at this moment: here it can in a moment, or another one leads. */
@@ -356,12 +363,6 @@ export class JobQueue {
   #setAside (row: number): void {
     this.#tubes.pick(row)
     this.#busy.wait(row, (outcome, out) => { if (outcome === undefined) this.#place(row, out) })
-  }
-
-  #historyOf (id: number): JobHistory {
-    let history = this.#histories.get(id)
-    if (history === undefined) this.#histories.set(id, history = { delayMs: 0, earlierAttempts: 0, timeouts: 0, releases: 0, buries: 0, kicks: 0 })
-    return history
   }
 
   // ---- what the store takes in
@@ -397,12 +398,7 @@ export class JobQueue {
     else this.#reservations.end(row)
     const tube = this.#tubes.put(row, this.#dateMs)
     if (state === RowState.job) this.#claims.look(tube, out)
-    else if (state === RowState.pause) {
-      this.#nextPause = Math.max(this.#nextPause, rows.id(row) + 1)
-      const waiting = this.#pausing.get(tube.name) ?? []
-      this.#pausing.delete(tube.name)
-      for (const request of waiting) this.#pause(request, out)
-    }
+    else if (state === RowState.pause) this.#pauses.seen(rows.id(row))
     return tube
   }
 
@@ -419,6 +415,7 @@ export class JobQueue {
     const { end } = this.#store
     this.#newJobs.advance(end, out)
     this.#confirmed.advance(end)
+    this.#tubes.shrink()
     this.#look(out)
   }
 
@@ -454,23 +451,13 @@ export class JobQueue {
     if (!this.#isReady || !this.#replica.canAppend) return
     for (const tube of this.#tubes.due(this.#dateMs)) {
       this.#claims.look(tube, out)
-      const { pause } = tube
-      if (pause === -1 || this.#store.rows.due(pause) > this.#dateMs) continue
-      if (this.#busy.has(pause)) this.#busy.wait(pause, () => this.#tubes.time(tube))
-      else this.#entries.end(pause, 0, () => {})
+      this.#pauses.endIfDue(tube)
     }
     let left = overduePerTurn
     for (let next = this.#reservations.next; next !== undefined && next.rank <= this.#now && left-- > 0; next = this.#reservations.next) {
-      const { row, id, rank } = next
-      // It is being finished, or carried: if it is still there after that, its time is over then.
+      // A job that is being finished or carried, or whose claim has no response yet, is looked at again soon.
       this.#reservations.extend(next, this.#now + busyMs)
-      if (this.#busy.has(row)) continue
-      const tube = this.#tubes.pick(row)!
-      if (rank !== abandoned) {
-        this.#historyOf(id).timeouts++
-        tube.totals.timeouts++
-      }
-      this.#entries.change(row, { state: RowState.job, due: atOnce, token: 0 }, () => {})
+      if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
     if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
     this.#wake(out)

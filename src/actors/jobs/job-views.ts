@@ -4,8 +4,9 @@ import { createdMsOf } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
-import type { Claim } from './claims.ts'
+import { type Claim, describe } from './claims.ts'
 import { type JobBodies, jobBytes } from './job-bodies.ts'
+import { type JobHistories, noHistory } from './job-histories.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
 import type { Reservations } from './reservations.ts'
 import type { Tube, Tubes } from './tubes.ts'
@@ -22,16 +23,12 @@ const reservationsMax = 100_000
 const agesMax = 65_536
 const tubeAgesMax = 4096
 
-/** What happened to a job since this replica leads. `earlierAttempts`: before it was kicked. */
-export interface JobHistory { delayMs: number, earlierAttempts: number, timeouts: number, releases: number, buries: number, kicks: number }
-const nothing: Readonly<JobHistory> = { delayMs: 0, earlierAttempts: 0, timeouts: 0, releases: 0, buries: 0, kicks: 0 }
-
 export interface JobViewsOptions {
   readonly store: () => PendingStore
   readonly tubes: () => Tubes<Claim>
   readonly bodies: JobBodies
   readonly reservations: Reservations
-  readonly histories: ReadonlyMap<number, JobHistory>
+  readonly histories: JobHistories
 }
 
 export class JobViews {
@@ -52,6 +49,10 @@ export class JobViews {
     this.#count(tubes, 1)
     this.#forget(from)
     if (tubes.length > 0) this.#edges.set(from, { tubes, at: now })
+    this.#expire(now)
+  }
+
+  #expire (now: number): void {
     for (const [edge, { at }] of this.#edges) if (now - at > edgeMsMax) this.#forget(edge)
   }
 
@@ -72,9 +73,10 @@ export class JobViews {
 
   answer (request: FindJob | ListTubes, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
     if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
+    this.#expire(now)
     const { tube: name, limit, correlation } = request
     const found = name === '' ? [...this.#options.tubes().all] : [this.#options.tubes().find(name)].filter(tube => tube !== undefined)
-    const shown = found.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
+    const shown = firstByName(found, limit)
     const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
     done({ kind: 'tubes-listed', correlation, errorCode: ErrorCode.NONE, tubes: shown.map(tube => this.#countsOf(tube, ages, dateMs)), omitted: found.length - shown.length } as TubesListed)
   }
@@ -92,7 +94,8 @@ export class JobViews {
       const seen = (isRead ? jobs : []).map(({ dueMs, ...job }, index) => {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)
-        return { ...job, delayMs: histories.get(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs), createdMs, body: withBody ? jobBytes(whole)! : noBody }
+        const delayMs = histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
+        return { ...job, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
       })
       done({ kind: 'job-found', correlation, errorCode: isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR, jobs: seen } as JobFound)
     })
@@ -126,15 +129,11 @@ export class JobViews {
   #describe (row: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
     const { store, reservations, histories } = this.#options
     const { rows } = store()
-    const jobs = rows.jobs!
-    const id = rows.id(row)
+    const job = describe(row, store())
     const state = stateOf(rows.state(row), rows.due(row) > dateMs)
     const leftMs = state === 'delayed' ? rows.due(row) - dateMs : state === 'reserved' ? (reservations.of(row)?.rank ?? now) - now : 0
-    const attempts = jobs.attempts(row)
-    const { earlierAttempts, ...history } = histories.get(id) ?? nothing
-    return {
-      id, tube: jobs.tube(row), priority: jobs.priority(row), ttrMs: jobs.ttrMs(row), attempts, reserves: attempts + earlierAttempts, state, remainingMs: Math.max(0, leftMs), ...history
-    }
+    const { earlierAttempts, ...history } = histories.find(job.id) ?? noHistory
+    return { ...job, reserves: job.attempts + earlierAttempts, state, remainingMs: Math.max(0, leftMs), ...history }
   }
 
   #countsOf (tube: Tube<Claim>, ages: number, dateMs: number): TubeCounts {
@@ -156,6 +155,20 @@ export class JobViews {
 }
 
 const noBody = new Uint8Array(0)
+
+/** Avoids sorting all tubes: each scrape of the metrics asks for the first few. */
+function firstByName<T extends { readonly name: string }> (tubes: readonly T[], limit: number): T[] {
+  const cut = (some: T[]): T[] => some.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
+  let first: T[] = []
+  let last: T | undefined
+  for (const tube of tubes) {
+    if (last !== undefined && tube.name > last.name) continue
+    if (first.push(tube) <= 2 * limit) continue
+    first = cut(first)
+    last = first.at(-1)
+  }
+  return cut(first)
+}
 
 function stateOf (state: number, isLater: boolean): JobState {
   if (state === RowState.reserved) return 'reserved'

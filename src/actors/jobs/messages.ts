@@ -57,11 +57,18 @@ export interface ClaimedJob {
   readonly ttrMs: number
   /** How often it was reserved since it was put, or since it was last kicked out of the buried ones; this time included. */
   readonly attempts: number
+  /** How many of these ended by the TTR or a lost worker. Leaders of earlier versions leave it out. */
+  readonly crashes?: number
   /** Borrowed. */
   readonly body: Uint8Array
 }
 /** The claim with this token is to be answered now. It may bring jobs all the same. */
-export interface EndClaim extends Message { readonly kind: 'end-claim', readonly token: number }
+export interface EndClaim extends Message {
+  readonly kind: 'end-claim'
+  readonly token: number
+  /** The client is gone: a claim that has no response yet brings no jobs. Jobs of an earlier response stay reserved. */
+  readonly isAbandoned?: boolean
+}
 
 /**
  * Ends a reservation, or moves a job that nobody has. Answered with {@link JobDone}.
@@ -80,6 +87,8 @@ export interface FinishJob extends Request {
   readonly delayMs: number
   /** -1: it keeps its own. */
   readonly priority: number
+  /** A reserved job that becomes ready gets its attempt back. */
+  readonly postpone?: boolean
 }
 /** Gives a reservation its whole time again. Answered with {@link JobDone}. */
 export interface ExtendJob extends Request { readonly kind: 'extend-job', readonly id: number, readonly token: number }
@@ -93,7 +102,12 @@ export interface JobDone extends Reply {
 }
 
 /** The worker is gone: whatever is reserved with these tokens, or would be, is ready again. Answered with {@link JobDone}. */
-export interface AbandonJobs extends Request { readonly kind: 'abandon-jobs', readonly tokens: readonly number[] }
+export interface AbandonJobs extends Request {
+  readonly kind: 'abandon-jobs'
+  readonly tokens: readonly number[]
+  /** The worker never got the jobs, or its broker stops: they get their attempt back. Otherwise each counts a crash. */
+  readonly postpone?: boolean
+}
 
 /** Makes buried jobs of the tube ready, the first ones first; delayed ones if none is buried. Answered with {@link JobsKicked}. */
 export interface KickJobs extends Request { readonly kind: 'kick-jobs', readonly tube: string, readonly limit: number }

@@ -14,10 +14,13 @@ import type { PendingReplica } from '../pending/ports.ts'
 import type { Confirmed } from './confirmed.ts'
 import type { JobBodies } from './job-bodies.ts'
 import { type JobEntries, putBytesMax } from './job-entries.ts'
+import type { JobLimits } from './job-limits.ts'
 import type { NewJob, PauseTube, PutJobs } from './messages.ts'
 
 /** What stands in the log as due of a job that is ready at once: no clock that jumps makes it wait. */
 export const atOnce = 0
+/** About what the entry of a job takes besides its body, tube and own id. */
+const entryBytes = 64
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
 
@@ -33,6 +36,8 @@ export interface Put {
 }
 interface PutUnderWay extends Put {
   readonly newJobs: number
+  readonly newTubes: number
+  readonly bytes: number
   /** Exclusive: it is committed once the store is there. */
   end: number
   /** Own ids of new jobs, see {@link ownKey}. */
@@ -49,6 +54,7 @@ export interface NewJobsOptions {
   /** Knows on every replica the highest number that a job was ever given. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
+  readonly jobLimits: JobLimits
   readonly answer: (put: Put, out: Outbox) => void
   readonly refuse: (request: PutJobs, errorCode: number, out: Outbox) => void
 }
@@ -59,6 +65,10 @@ export class NewJobs {
   #underWay: PutUnderWay[] = []
   /** New jobs that the store has not taken in. */
   #count = 0
+  /** At most so many tubes begin with these jobs. */
+  #tubes = 0
+  /** The size of all puts that are not committed, including those that wait for another one. */
+  #bytes = 0
   /** By own ids of new jobs under way: requests that put the same one. */
   readonly #waiting = new Map<string, Array<() => void>>()
 
@@ -74,19 +84,26 @@ export class NewJobs {
    * @param jobs     the request's own, or copies of them
    */
   put (request: PutJobs, hasRoom: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, bodies, confirmed, state, limits, answer, refuse } = this.#options
+    const { replica, store, entries, bodies, confirmed, state, answer, refuse } = this.#options
     const { rows } = store()
     const bytes = jobs.reduce((sum, { body }) => sum + body.length, 0)
     if (bytes > putBytesMax) return refuse(request, ErrorCode.MESSAGE_TOO_LARGE, out)
-    const isFull = rows.count + this.#count + jobs.length > limits().pendingRowsMax
-    const problem = !hasRoom ? ErrorCode.KAFKA_STORAGE_ERROR : !replica.canAppend ? ErrorCode.NOT_LEADER_OR_FOLLOWER : isFull ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE
+    const newTubes = this.#newTubesOf(jobs)
+    const problem = !hasRoom
+      ? ErrorCode.KAFKA_STORAGE_ERROR
+      : !replica.canAppend ? ErrorCode.NOT_LEADER_OR_FOLLOWER : this.#limitError(jobs, newTubes)
     // Jobs that are there need no room.
     if (problem !== ErrorCode.NONE && !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findOwn(tube, ownId) !== -1)) return refuse(request, problem, out)
+    const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
     const waiting = this.#waitingFor(jobs)
     if (waiting !== undefined) {
       // Their bodies are borrowed for this turn alone.
       const own = jobs.map(job => ({ ...job, body: job.body.slice() }))
-      return waiting(() => this.put(request, hasRoom, dateMs, out, own))
+      this.#bytes += allBytes
+      return waiting(() => {
+        this.#bytes -= allBytes
+        this.put(request, hasRoom, dateMs, out, own)
+      })
     }
     if (entries.isFull(bytes)) this.flush(dateMs, out)
     const ids: number[] = []
@@ -111,18 +128,48 @@ export class NewJobs {
       ids.push(id)
     }
     const newJobs = ids.length - (known?.length ?? 0)
-    this.#count += newJobs
-    const put = { request, ids, known: known ?? nothing, newJobs, keys: own === undefined ? nothing : [...own.keys()], end: 0 }
-    if (newJobs === 0) confirmed.add(out, () => answer(put, out))
-    else this.#ofTurn.push(put)
+    const keys = own === undefined ? nothing : [...own.keys()]
+    const put = { request, ids, known: known ?? nothing, newJobs, newTubes, bytes: allBytes, keys, end: 0 }
+    if (newJobs === 0) return confirmed.add(out, () => answer(put, out))
+    this.#add(put, 1)
+    this.#ofTurn.push(put)
     out.turnEnd()
+  }
+
+  /** Returns an upper bound: a new tube counts again if a job of another one stands between its jobs. */
+  #newTubesOf (jobs: readonly NewJob[]): number {
+    const table = this.#options.store().rows.jobs!
+    let count = 0
+    for (let i = 0; i < jobs.length; i++) {
+      const { tube } = jobs[i]!
+      if ((i === 0 || tube !== jobs[i - 1]!.tube) && !table.hasTube(tube)) count++
+    }
+    return count
+  }
+
+  #limitError (jobs: readonly NewJob[], newTubes: number): number {
+    const { store, limits, jobLimits: { tubesMax, ownIdsBytesMax, putsBytesMax } } = this.#options
+    const { rows } = store()
+    const { tubeCount, ownIdsBytes } = rows.jobs!
+    const isFull = rows.count + this.#count + jobs.length > limits().pendingRowsMax ||
+      (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
+      (ownIdsBytes >= ownIdsBytesMax && jobs.some(({ ownId }) => ownId !== ''))
+    if (isFull) return ErrorCode.POLICY_VIOLATION
+    return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
+  }
+
+  #add ({ newJobs, newTubes, bytes }: PutUnderWay, times: 1 | -1): void {
+    this.#count += times * newJobs
+    this.#tubes += times * newTubes
+    this.#bytes += times * bytes
   }
 
   /** Puts the row of a tube's pause. */
   putPause (id: number, request: PauseTube, dateMs: number): void {
     const { tube, pauseMs } = request
     this.#options.entries.put(id, { due: dateMs + pauseMs, state: RowState.pause, priority: 0, attempts: 0, token: 0, ownId: '', ttrMs: 0, tube }, noBody, dateMs)
-    this.#ofTurn.push({ request, ids: nothing, known: nothing, newJobs: 0, keys: nothing, end: 0 })
+    const counts = { newJobs: 0, newTubes: 0, bytes: 0 }
+    this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }
 
   /** Returns how to wait if an entry about one of the jobs with these own ids is under way. */
@@ -157,7 +204,7 @@ export class NewJobs {
   advance (end: number, out: Outbox): void {
     while (this.#underWay.length > 0 && this.#underWay[0]!.end <= end) {
       const put = this.#underWay.shift()!
-      this.#count -= put.newJobs
+      this.#add(put, -1)
       this.#options.answer(put, out)
       const waiting = put.keys.flatMap(key => this.#waiting.get(key)!)
       for (const key of put.keys) this.#waiting.delete(key)
@@ -169,6 +216,6 @@ export class NewJobs {
     this.#ofTurn = []
     this.#underWay = []
     this.#waiting.clear()
-    this.#count = 0
+    this.#count = this.#tubes = this.#bytes = 0
   }
 }

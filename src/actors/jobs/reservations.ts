@@ -5,10 +5,10 @@ import { NumberMap } from '../../base/number-map.ts'
 export interface Reservation extends HeapItem {
   readonly row: number
   readonly token: number
+  /** Its worker is gone. `postponed`: the job is not to blame, and gets its attempt back. */
+  abandoned: 'lost' | 'postponed' | undefined
 }
 
-/** The deadline of a job whose worker is gone. */
-export const abandoned = -Infinity
 const none: readonly Reservation[] = []
 
 export class Reservations {
@@ -17,6 +17,7 @@ export class Reservations {
   /** By their deadlines, in monotonic milliseconds. */
   readonly #deadlines = new Heap<Reservation>()
 
+  get count (): number { return this.#byRow.size }
   get next (): Reservation | undefined { return this.#deadlines.first }
 
   /** All of them, the next one to end first. */
@@ -32,7 +33,7 @@ export class Reservations {
     const known = this.#byRow.get(row)
     if (known?.token === token) return
     if (known !== undefined) this.end(row)
-    const reservation: Reservation = { id, rank: deadlineMs, place: 0, row, token }
+    const reservation: Reservation = { id, rank: deadlineMs, place: 0, row, token, abandoned: undefined }
     this.#byRow.set(row, reservation)
     const same = this.#byToken.get(token)
     if (same === undefined) this.#byToken.set(token, [reservation])
@@ -47,8 +48,20 @@ export class Reservations {
   }
 
   /** The jobs of this claim are overdue from now on. */
-  abandon (token: number): void {
-    for (const reservation of this.with(token)) this.extend(reservation, abandoned)
+  abandon (token: number, how: 'lost' | 'postponed'): void {
+    for (const reservation of this.with(token)) {
+      if (reservation.abandoned !== 'postponed') reservation.abandoned = how
+      this.extend(reservation, -Infinity)
+    }
+  }
+
+  /** The worker gets the jobs of this claim now: each has its whole TTR from here on. */
+  restart (token: number, deadlineOf: (row: number) => number): void {
+    for (const reservation of this.with(token)) {
+      const deadlineMs = deadlineOf(reservation.row)
+      reservation.abandoned = undefined
+      if (reservation.rank < deadlineMs) this.extend(reservation, deadlineMs)
+    }
   }
 
   end (row: number): void {

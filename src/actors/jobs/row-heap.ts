@@ -2,7 +2,7 @@
 
 /** Where each row stands in its heap: shared by all heaps. */
 export class Places {
-  #of = new Uint32Array(64)
+  #of = new Uint32Array(0)
 
   get (row: number): number { return this.#of[row]! }
 
@@ -10,24 +10,29 @@ export class Places {
     this.#of[row] = place
   }
 
-  /** Makes room for rows with numbers below `end`. */
-  reserve (end: number): void {
-    if (end <= this.#of.length) return
-    const larger = new Uint32Array(2 ** Math.ceil(Math.log2(end)))
-    larger.set(this.#of)
-    this.#of = larger
+  /** Sets the capacity in rows. */
+  resize (size: number): void {
+    this.#of = copied(this.#of, new Uint32Array(size))
   }
+}
+
+/** Fills `to` with as much of `from` as fits, and returns it. */
+export function copied<T extends Uint8Array | Uint32Array> (from: T, to: T): T {
+  to.set(from.subarray(0, to.length))
+  return to
 }
 
 export type RowOrder = (a: number, b: number) => boolean
 
 const sizeMin = 8
+/** Most tubes never use two of their three heaps. */
+const noRows = new Uint32Array(0)
 
 export class RowHeap {
   readonly #places: Places
   readonly #isBefore: RowOrder
   /** The children of the row at i are at 2i + 1 and 2i + 2, and none of them is before it. */
-  #rows = new Uint32Array(sizeMin)
+  #rows = noRows
   #count = 0
 
   constructor (places: Places, isBefore: RowOrder) {
@@ -65,9 +70,7 @@ export class RowHeap {
 
   add (row: number): void {
     if (this.#count === this.#rows.length) {
-      const larger = new Uint32Array(2 * this.#count)
-      larger.set(this.#rows)
-      this.#rows = larger
+      this.#rows = copied(this.#rows, new Uint32Array(Math.max(sizeMin, 2 * this.#count)))
     }
     this.#up(row, this.#count++)
   }
@@ -75,6 +78,8 @@ export class RowHeap {
   /** The row is in this heap; its columns may have changed since it was added. */
   remove (row: number): void {
     const last = this.#rows[--this.#count]!
+    const { length } = this.#rows
+    if (length > sizeMin && this.#count <= length / 8) this.#rows = this.#rows.slice(0, length / 2)
     if (last === row) return
     const place = this.#places.get(row)
     if (place > 0 && this.#isBefore(last, this.#rows[(place - 1) >> 1]!)) this.#up(last, place)

@@ -9,14 +9,16 @@
  * One function puts a job where its row says that it belongs. Jobs with an entry under way stand in no order: nobody picks them.
  */
 import { Heap, type HeapItem } from '../../base/heap.ts'
+import { Numbered } from '../../base/numbered.ts'
 import type { JobTable } from '../../pending/job-table.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
-import { Places, RowHeap, type RowOrder } from './row-heap.ts'
+import { copied, Places, RowHeap, type RowOrder } from './row-heap.ts'
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
 /** Jobs that become ready in one turn. */
 const duePerTurn = 8192
+const sizeMin = 64
 
 /** Where a job stands; 0: it has no tube yet. */
 const Standing = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserved: 6 } as const
@@ -29,6 +31,14 @@ const isReady = (standing: number): boolean => standing % picked === Standing.re
 /** `urgent` ones are ready, too. */
 export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'reserved', number>>
 
+/** A count for each {@link Standing}. A plain array, as a typed one costs three times the memory. */
+const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0]
+
+function countsOf (byStanding: readonly number[]): JobCounts {
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, reserved = 0] = byStanding
+  return { urgent, ready: plain + urgent, delayed, buried, reserved }
+}
+
 export class Tube<Waiter> implements HeapItem {
   /** Of the tube, among those that there are. */
   readonly id: number
@@ -40,7 +50,9 @@ export class Tube<Waiter> implements HeapItem {
   readonly delayed: RowHeap
   readonly buried: RowHeap
   /** Its jobs, by {@link Standing}: also those that are picked. */
-  readonly #counts = new Uint32Array(picked)
+  readonly #counts = noCounts()
+  /** The row that was picked last from each order. */
+  readonly picks = { ready: -1, delayed: -1, buried: -1 }
   /** Row of its pause; -1: it is not paused. */
   pause = -1
   /** How long that was asked for. */
@@ -67,9 +79,11 @@ export class Tube<Waiter> implements HeapItem {
 
   get isEmpty (): boolean { return this.#counts.every(count => count === 0) }
 
-  get counts (): JobCounts {
-    const [, , plain, urgent, delayed, buried, reserved] = this.#counts as unknown as [number, number, number, number, number, number, number]
-    return { urgent, ready: plain + urgent, delayed, buried, reserved }
+  get counts (): JobCounts { return countsOf(this.#counts) }
+
+  /** While jobs in this state are missing from their order, returns the row that was picked last; otherwise -1. */
+  lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
+    return this.counts[state] > this[state].count ? this.picks[state] : -1
   }
 }
 
@@ -83,8 +97,8 @@ export class Tubes<Waiter> {
   /** When it became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
   readonly #byName = new Map<string, Tube<Waiter>>()
-  readonly #byNumber: Array<Tube<Waiter> | undefined> = []
-  readonly #free: number[] = []
+  readonly #byNumber = new Numbered<Tube<Waiter>>()
+  readonly #counts = noCounts()
   /** Those in which something becomes due. */
   readonly #timed = new Heap<Tube<Waiter>>()
   readonly #byPriority: RowOrder
@@ -101,12 +115,8 @@ export class Tubes<Waiter> {
   }
 
   /** Of all tubes together. */
-  get counts (): JobCounts {
-    const sum = { urgent: 0, ready: 0, delayed: 0, buried: 0, reserved: 0 }
-    for (const { counts } of this.all) for (const state of Object.keys(sum) as Array<keyof JobCounts>) sum[state] += counts[state]
-    return sum
-  }
-
+  get counts (): JobCounts { return countsOf(this.#counts) }
+  get count (): number { return this.#byName.size }
   get all (): MapIterator<Tube<Waiter>> { return this.#byName.values() }
   /** Milliseconds since 1970; Infinity: nothing becomes due. */
   get nextDue (): number { return this.#timed.first?.rank ?? Infinity }
@@ -117,19 +127,18 @@ export class Tubes<Waiter> {
   get (name: string): Tube<Waiter> {
     const found = this.#byName.get(name)
     if (found !== undefined) return found
-    const number = this.#free.pop() ?? this.#byNumber.length
-    const tube = new Tube<Waiter>(number, name, order => new RowHeap(this.#places, order === 'due' ? this.#byDue : this.#byPriority))
-    this.#byNumber[number] = tube
+    const heap = (order: string): RowHeap => new RowHeap(this.#places, order === 'due' ? this.#byDue : this.#byPriority)
+    const tube = this.#byNumber.add(number => new Tube<Waiter>(number, name, heap))
     this.#byName.set(name, tube)
     return tube
   }
 
   /** Forgets a tube that nobody refers to. */
   drop (tube: Tube<Waiter>): void {
-    if (!tube.isEmpty || tube.using + tube.watching + tube.waiting.size > 0 || this.#byNumber[tube.id] !== tube) return
+    if (!tube.isEmpty || tube.using + tube.watching + tube.waiting.size > 0) return
+    if (this.#byNumber.get(tube.id) !== tube) return
     this.#byName.delete(tube.name)
-    this.#byNumber[tube.id] = undefined
-    this.#free.push(tube.id)
+    this.#byNumber.delete(tube.id)
   }
 
   /** The ready job that goes first, of all these tubes; -1: there is none. Paused ones keep theirs. */
@@ -149,7 +158,7 @@ export class Tubes<Waiter> {
     const standing = this.#standingOf(row, dateMs)
     this.#standings[row] = standing
     if (isReady(standing) && !wasReady) this.#readySince[row] = dateMs / 1000
-    tube.count(standing, 1)
+    this.#count(tube, standing, 1)
     this.#heapOf(tube, standing)?.add(row)
     if (standing === Standing.pause) tube.pause = row
     if (standing === Standing.pause || standing === Standing.delayed) this.time(tube)
@@ -158,9 +167,19 @@ export class Tubes<Waiter> {
 
   /** Takes a job out of its order: an entry of it is under way. @returns its tube; undefined: it was never put into one */
   pick (row: number): Tube<Waiter> | undefined {
+    const tube = this.#takeOut(row)
+    if (tube === undefined) return undefined
+    const standing = this.#standings[row]! - picked
+    if (isReady(standing)) tube.picks.ready = row
+    else if (standing === Standing.delayed) tube.picks.delayed = row
+    else if (standing === Standing.buried) tube.picks.buried = row
+    return tube
+  }
+
+  #takeOut (row: number): Tube<Waiter> | undefined {
     const standing = this.#standings[row] ?? 0
     if (standing === 0) return undefined
-    const tube = this.#byNumber[this.#tubeOf[row]!]!
+    const tube = this.#byNumber.get(this.#tubeOf[row]!)!
     if (standing >= picked) return tube
     this.#standings[row] = standing + picked
     this.#heapOf(tube, standing)?.remove(row)
@@ -170,11 +189,16 @@ export class Tubes<Waiter> {
 
   /** The job is gone, and its number may be another one's. */
   end (row: number): Tube<Waiter> | undefined {
-    const tube = this.pick(row)
+    const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
-    tube.count(this.#standings[row]! - picked, -1)
+    this.#count(tube, this.#standings[row]! - picked, -1)
     this.#standings[row] = 0
     return tube
+  }
+
+  /** Returns memory after the rows have become fewer. */
+  shrink (): void {
+    if (this.#standings.length > 4 * Math.max(sizeMin, this.#rows.end)) this.#resize()
   }
 
   /** How long the job that is ready for longest has been so. Of more than `rowsMax` ready ones, only some of those that go next are looked at. */
@@ -219,6 +243,11 @@ export class Tubes<Waiter> {
     return tubes
   }
 
+  #count (tube: Tube<Waiter>, standing: number, change: number): void {
+    tube.count(standing, change)
+    this.#counts[standing]! += change
+  }
+
   #standingOf (row: number, dateMs: number): number {
     const state = this.#rows.state(row)
     if (state === RowState.pause) return Standing.pause
@@ -239,23 +268,17 @@ export class Tubes<Waiter> {
   }
 
   #enter (row: number): Tube<Waiter> {
-    if (row >= this.#standings.length) this.#grow(this.#rows.end)
+    if (row >= this.#standings.length) this.#resize()
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id
     return tube
   }
 
-  #grow (end: number): void {
-    const size = 2 ** Math.ceil(Math.log2(Math.max(64, end)))
-    const standings = new Uint8Array(size)
-    standings.set(this.#standings)
-    this.#standings = standings
-    const tubeOf = new Uint32Array(size)
-    tubeOf.set(this.#tubeOf)
-    this.#tubeOf = tubeOf
-    const readySince = new Uint32Array(size)
-    readySince.set(this.#readySince)
-    this.#readySince = readySince
-    this.#places.reserve(size)
+  #resize (): void {
+    const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
+    this.#standings = copied(this.#standings, new Uint8Array(size))
+    this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))
+    this.#readySince = copied(this.#readySince, new Uint32Array(size))
+    this.#places.resize(size)
   }
 }

@@ -67,6 +67,7 @@ export class Client implements JobAsker {
   /** It does not wait for jobs any more: it sends nothing after what it has sent. */
   #isPatient = true
   #isGone = false
+  #isBlameless = false
 
   constructor (host: SessionHost, connection: ClientLine) {
     this.#host = host
@@ -85,14 +86,19 @@ export class Client implements JobAsker {
     this.#queue.eachOpen(({ name, token }) => { if (isReserve(name)) this.#host.port.tell({ kind: 'end-claim', token }) })
   }
 
-  /** The client is gone: others may have its jobs. What is under way is done, and whatever it brings is given back. */
-  leave (): void {
+  /**
+   * The client is gone: others may have its jobs. What is under way is done, and whatever it brings is given back.
+   * @param isBlameless  the broker stops, so the jobs get their attempts back
+   */
+  leave (isBlameless = false): void {
     if (this.#isGone) return
     this.#isGone = true
     this.#isPatient = false
-    const tokens = this.#reservations.tokens()
-    this.#queue.eachOpen(({ name, token }) => { if (isClaim(name)) tokens.push(token) })
-    this.#abandon(tokens)
+    this.#isBlameless = isBlameless
+    const claims: number[] = []
+    this.#queue.eachOpen(({ name, token }) => { if (isClaim(name)) claims.push(token) })
+    this.#abandon(claims, true)
+    this.#abandon(this.#reservations.tokens(), isBlameless)
     const { tubes, metrics: row } = this.#host
     tubes.change(this.#used, -1, 0)
     for (const tube of this.#watched) tubes.change(tube, 0, -1)
@@ -398,7 +404,7 @@ export class Client implements JobAsker {
   #claimed (part: number, open: OpenCommand, job: ClaimedJob | undefined): void {
     const { now } = this.#host.port
     if (job !== undefined) {
-      if (this.#isGone) this.#abandon([open.token])
+      if (this.#isGone) this.#abandon([open.token], true)
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
       this.#queue.write(part).job(words.reserved, job.id, job.body)
       this.#close(part)
@@ -411,15 +417,15 @@ export class Client implements JobAsker {
 
   /** Nobody knows what became of the command: whatever it could have reserved is given back, what it could have ended is kept. */
   #takeBack ({ name, token, reservation }: OpenCommand): void {
-    if (isClaim(name)) this.#abandon([token])
+    if (isClaim(name)) this.#abandon([token], true)
     else if (reservation !== undefined && name !== 'touch') {
-      if (this.#isGone) this.#abandon([reservation.token])
+      if (this.#isGone) this.#abandon([reservation.token], this.#isBlameless)
       else this.#reservations.restore(reservation)
     }
   }
 
-  #abandon (tokens: readonly number[]): void {
-    if (tokens.length > 0) this.#host.port.ask(nobody, 0, { kind: 'abandon-jobs', tokens }, 0)
+  #abandon (tokens: readonly number[], postpone: boolean): void {
+    if (tokens.length > 0) this.#host.port.ask(nobody, 0, { kind: 'abandon-jobs', tokens, postpone }, 0)
   }
 
   #answer (part: number, answer: Uint8Array): void {

@@ -16,6 +16,8 @@ const lineBytesMax = 224
 const keptBytesMax = 64 * 1024
 /** The carriage return and line feed behind a line and behind a body. */
 const endBytes = 2
+/** Less of a body than this is kept outside the pool, so a client that only announces a job holds up no other. */
+const stubBytes = 4096
 
 /** A body that has begun holds memory that others wait for. It has a minute; by then and from then on so much of it must have come. */
 const bodyGraceMs = 60_000
@@ -26,6 +28,8 @@ export interface InputOwner {
   readonly hasRoom: boolean
   /** Handles the line `bytes[start..end)`, which is borrowed. @returns false: not now, offer it again after {@link Input.resume} */
   takeLine (bytes: Uint8Array, start: number, end: number): boolean
+  /** Gets the beginning of a line that is too long, before the rest is skipped. */
+  checkLine (bytes: Uint8Array, start: number, end: number): void
   takeLongLine (): void
   /** The body that was asked for has come. `memory`, which is the owner's from now on, goes back to the pool. */
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void
@@ -71,6 +75,8 @@ export class Input implements FrameWaiter {
   /** Of the body that comes, its end included; 0: none does. */
   #bodyBytes = 0
   #body: Uint8Array | undefined
+  /** The beginning of a body that has no memory of the pool yet. */
+  #stub: Uint8Array | undefined
   #bodyEnd = 0
   #bodyMs = -1
   #skipBytes = 0
@@ -99,7 +105,6 @@ export class Input implements FrameWaiter {
     this.#bodyBytes = bytes + endBytes
     this.#bodyEnd = 0
     this.#bodyMs = -1
-    this.#claim()
   }
 
   /** From a line on: the body that follows is not wanted. */
@@ -128,7 +133,7 @@ export class Input implements FrameWaiter {
 
   /** Whether the body that has begun comes so slowly that its client may only want to hold memory. @param elapsedMs  since the last call */
   isBodyLate (elapsedMs: number): boolean {
-    if (this.#body === undefined || this.waits) return false
+    if (this.#bodyBytes === 0 || this.waits) return false
     this.#bodyMs = this.#bodyMs === -1 ? 0 : this.#bodyMs + elapsedMs
     return this.#bodyEnd < (this.#bodyMs - bodyGraceMs) / 1000 * bodyBytesPerSecondMin
   }
@@ -150,9 +155,13 @@ export class Input implements FrameWaiter {
 
   #claim (): void {
     this.#body = this.#pool.acquire(this.#bodyBytes)
-    if (this.#body !== undefined) return
-    this.#waitsForMemory = true
-    if (!this.#pool.wait(this, this.#bodyBytes, 0)) this.#owner.starved()
+    if (this.#body === undefined) {
+      this.#waitsForMemory = true
+      if (!this.#pool.wait(this, this.#bodyBytes, 0)) this.#owner.starved()
+    } else if (this.#stub !== undefined) {
+      this.#body.set(this.#stub.subarray(0, this.#bodyEnd))
+      this.#stub = undefined
+    }
   }
 
   /** Keeps `chunk` from `start` on: the copy that a client costs who sends more before its answers have come. */
@@ -203,6 +212,7 @@ export class Input implements FrameWaiter {
     const lineEnd = endOfLine(bytes, at, Math.min(end, at + lineBytesMax))
     if (lineEnd !== -1) return this.#owner.takeLine(bytes, at, lineEnd) ? lineEnd + endBytes : at
     if (end - at >= lineBytesMax) {
+      this.#owner.checkLine(bytes, at, at + lineBytesMax)
       this.#isLong = true
       this.#wasReturn = false
       return this.#skipLine(bytes, at, end)
@@ -228,6 +238,7 @@ export class Input implements FrameWaiter {
     this.#line = undefined
     this.#lineEnd = 0
     if (lineEnd !== -1) return at + lineEnd + endBytes - begun
+    this.#owner.checkLine(line, 0, lineBytesMax)
     this.#isLong = true
     this.#wasReturn = line[begun - 1] === 13
     return this.#skipLine(bytes, at, end)
@@ -247,8 +258,10 @@ export class Input implements FrameWaiter {
   }
 
   #fill (bytes: Uint8Array, at: number, end: number): number {
-    const body = this.#body!
     const next = Math.min(end, at + this.#bodyBytes - this.#bodyEnd)
+    if (this.#body === undefined && this.#bodyEnd + next - at >= Math.min(this.#bodyBytes, stubBytes)) this.#claim()
+    if (this.#waitsForMemory) return at
+    const body = this.#body ?? (this.#stub ??= new Uint8Array(Math.min(this.#bodyBytes, stubBytes)))
     body.set(bytes.subarray(at, next), this.#bodyEnd)
     this.#bodyEnd += next - at
     if (this.#bodyEnd === this.#bodyBytes) {

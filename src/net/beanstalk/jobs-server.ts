@@ -8,6 +8,7 @@
 import type { Logger } from '../../base/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics.ts'
 import type { ClientSockets } from '../client-socket.ts'
+import { Complaints } from '../complaints.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
 import { WriteJoiner } from '../write-joiner.ts'
@@ -53,7 +54,7 @@ export class JobsServer implements SessionHost {
   readonly jobBytesMax: number
   isDraining = false
   readonly #options: JobsServerOptions
-  readonly #logger: Logger
+  readonly #complaints: Complaints
   readonly #sockets: ClientSockets | undefined
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   /** Each flush hands over one piece: there is nothing to join. */
@@ -71,7 +72,7 @@ export class JobsServer implements SessionHost {
     this.metrics = parts.metrics
     this.jobBytesMax = options.jobBytesMax
     this.#options = options
-    this.#logger = parts.logger
+    this.#complaints = new Complaints(parts.logger)
     this.#sockets = parts.sockets
   }
 
@@ -109,7 +110,8 @@ export class JobsServer implements SessionHost {
     const { closeReason, remote, id } = session.connection
     this.#sessions.delete(session)
     this.metrics.set(metrics.jobConnections, this.#sessions.size)
-    if (closeReason !== undefined && !quietReasons.has(closeReason)) this.#logger.warn({ remote, connection: id }, `connection of a job client closed: ${closeReason}`)
+    if (closeReason === undefined || quietReasons.has(closeReason)) return
+    this.#complaints.closed(closeReason, this.port.now, { remote, connection: id }, 'connection of a job client closed')
   }
 
   dirty (session: Session): void {

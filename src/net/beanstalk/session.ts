@@ -32,12 +32,15 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
 
   get openCommands (): number { return this.#client.openCommands }
 
-  /** Gives back what the client has, and ends the connection behind the answers that there are. `reason` is for the log. */
+  /**
+   * Gives back what the client has, and ends the connection behind the answers that there are.
+   * @param reason  for the log; '' if the client itself has ended
+   */
   end (reason: string): void {
     this.#isOver = true
     this.#hasEnded = false
     this.flush()
-    this.#client.leave()
+    this.#client.leave(reason !== '')
     this.connection.end(reason)
   }
 
@@ -57,7 +60,15 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   get hasRoom (): boolean { return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasRoom }
 
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
+    this.checkLine(bytes, start, end)
     return this.#isOver || this.#client.takeLine(this.#line.reset(bytes, start, end))
+  }
+
+  /** A web page can make a browser send a POST to this port, and its body must not run as commands. */
+  checkLine (bytes: Uint8Array, start: number, end: number): void {
+    if (this.#isOver || !isHttp(bytes, start, end)) return
+    this.#isOver = true
+    this.connection.destroy('it sent an HTTP request to the port of the job queue')
   }
 
   takeLongLine (): void {
@@ -139,4 +150,13 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   #goOn (): void {
     if (this.#input.isBehind) this.#input.resume()
   }
+}
+
+/** The beginning of a request line, or of the header that every HTTP client sends. */
+const httpLine = /^(?:[A-Z]+ (?:\/|\S+ HTTP\/\d)|[Hh][Oo][Ss][Tt]:)/
+
+function isHttp (bytes: Uint8Array, start: number, end: number): boolean {
+  // Commands begin with a lower-case letter, and none with "h".
+  const first = bytes[start]!
+  return (first < 97 || first === 104) && httpLine.test(String.fromCharCode(...bytes.subarray(start, end)))
 }

@@ -18,7 +18,9 @@ export const jobFinish = defineApi({
       /** Before it is ready. */
       delayMs: int64().or(0),
       /** -1: it keeps its own. */
-      priority: int64().or(-1)
+      priority: int64().or(-1),
+      /** A reserved job that becomes ready gets its attempt back. Ignored below feature level 8. */
+      postpone: bool().tagged(0)
     })
   },
   response: {

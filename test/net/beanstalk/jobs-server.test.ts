@@ -128,7 +128,7 @@ t.test('the body of a job must go on', async t => {
   const { port, server, leader } = await start(t)
   const slow = net.connect(port, '127.0.0.1')
   const idle = net.connect(port, '127.0.0.1')
-  slow.write('put 0 0 60 1000\r\nx')
+  slow.write(`put 0 0 60 10000\r\n${'x'.repeat(5000)}`)
   idle.write('put 0 0 60 10')
   await until(() => server.pool.lentBytes > 0)
   server.sweep(5000)

@@ -1,6 +1,7 @@
 /**
- * A client that waits for jobs. If its connection ends, so does its wait. Jobs that come all the same stay reserved: the client may have got them
- * with the same token over another connection, and would share them with the next worker if they were given back.
+ * A client that waits for jobs. If its connection ends, so does its wait, and the leader takes back the jobs that it
+ * has not sent yet. Jobs that come all the same stay reserved: the client may have got them with the same token over
+ * another connection, and would share them with the next worker if they were given back.
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors/jobs/messages.ts'
 import type { ActorId } from '../../../base/ids.ts'
@@ -43,7 +44,7 @@ export class JobClaim implements Asker, Work {
   }
 
   abandoned (): void {
-    this.hurry()
+    this.#context.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token, isAbandoned: true })
   }
 
   release (): void {}

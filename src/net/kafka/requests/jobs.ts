@@ -64,8 +64,11 @@ export function handleJobFinish (exchange: Exchange, { jobs }: RequestOf<typeof 
   const target = leaderOf(context)
   // Without the topic there is no job either.
   if (target === undefined || target === noActor) return refuse(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  askSeveral(exchange, context, jobs.map(({ id, token, to, delayMs, priority }) => ({
-    target, question: (to === goesOn ? { kind: 'extend-job', id, token } : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority })
+  askSeveral(exchange, context, jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
+    target,
+    question: to === goesOn
+      ? { kind: 'extend-job', id, token }
+      : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone }
   })), deadlineMs, replies => ({
     errorCode: ErrorCode.NONE,
     jobs: replies.map(reply => {

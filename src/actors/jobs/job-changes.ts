@@ -1,0 +1,120 @@
+/**
+ * The entries that move a job out of its state, and what each does to its counts. Statistics change at the commit.
+ *
+ * | the job is                          | attempts | crashes |
+ * |---|---|---|
+ * | released or buried by its worker    | kept     | kept    |
+ * | postponed                           | - 1      | kept    |
+ * | taken back: TTR over, worker lost   | kept     | + 1     |
+ * | kicked out of the buried ones       | 0        | 0       |
+ *
+ * Below {@link jobCrashesLevel} nothing is postponed and no crash is counted.
+ */
+import { jobCrashesLevel } from '../../base/versions.ts'
+import { crashesMax, type JobColumns } from '../../pending/entries.ts'
+import { type Rows, RowState } from '../../pending/rows.ts'
+import type { Claim } from './claims.ts'
+import type { JobEntries } from './job-entries.ts'
+import type { JobHistories } from './job-histories.ts'
+import type { FinishJob } from './messages.ts'
+import { atOnce } from './new-jobs.ts'
+import type { Reservation } from './reservations.ts'
+import type { Tubes } from './tubes.ts'
+
+type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
+
+export interface JobChangesOptions {
+  readonly rows: () => Rows
+  readonly tubes: () => Tubes<Claim>
+  readonly entries: JobEntries
+  readonly histories: JobHistories
+  readonly featureLevel: () => number
+  readonly dateMs: () => number
+}
+
+/** Each method takes a row that is not busy, and makes it so until its entry is committed. */
+export class JobChanges {
+  readonly #options: JobChangesOptions
+
+  constructor (options: JobChangesOptions) {
+    this.#options = options
+  }
+
+  delete (row: number, token: number, committed: () => void): void {
+    const { totals } = this.#options.tubes().pick(row)!
+    this.#options.entries.end(row, token, () => {
+      totals.deleted++
+      committed()
+    })
+  }
+
+  /** Releases, buries or kicks a job. */
+  move (row: number, { id, to, delayMs, priority, postpone }: FinishJob, committed: () => void): void {
+    const { rows, tubes, entries, histories, dateMs } = this.#options
+    const change: Change = to === 'buried'
+      ? { state: RowState.buried, due: dateMs() }
+      : { state: RowState.job, due: delayMs > 0 ? dateMs() + delayMs : atOnce }
+    if (priority !== -1) change.priority = priority
+    const count = to === 'buried' ? 'buries' : rows().state(row) === RowState.reserved ? 'releases' : 'kicks'
+    let uncounted = 0
+    if (count === 'kicks') uncounted = this.#reset(row, change)
+    else if (count === 'releases' && postpone === true) uncounted = this.#postpone(row, change)
+    tubes().pick(row)
+    entries.change(row, change, () => {
+      const history = histories.of(id)
+      history[count]++
+      history.earlierAttempts += uncounted
+      history.delayMs = delayMs
+      committed()
+    })
+  }
+
+  /** Makes a buried or delayed job ready. */
+  kick (row: number, committed: () => void): void {
+    const { rows, tubes, entries, histories } = this.#options
+    const change: Change = { state: RowState.job, due: atOnce }
+    const uncounted = this.#reset(row, change)
+    tubes().pick(row)
+    entries.change(row, change, () => {
+      const history = histories.of(rows().id(row))
+      history.kicks++
+      history.earlierAttempts += uncounted
+      committed()
+    })
+  }
+
+  /** Makes a job ready whose worker has not ended its reservation. */
+  takeBack ({ row, id, abandoned }: Reservation): void {
+    const { rows, tubes, entries, histories } = this.#options
+    const change: Change = { state: RowState.job, due: atOnce, token: 0 }
+    let uncounted = 0
+    if (abandoned === 'postponed') uncounted = this.#postpone(row, change)
+    else if (this.#countsCrashes) change.crashes = Math.min(rows().jobs!.crashes(row) + 1, crashesMax)
+    const { totals } = tubes().pick(row)!
+    entries.change(row, change, () => {
+      if (uncounted > 0) histories.of(id).earlierAttempts += uncounted
+      if (abandoned !== undefined) return
+      histories.of(id).timeouts++
+      totals.timeouts++
+    })
+  }
+
+  get #countsCrashes (): boolean { return this.#options.featureLevel() >= jobCrashesLevel }
+
+  /** @returns how many attempts the job gets back */
+  #postpone (row: number, change: Change): number {
+    if (!this.#countsCrashes) return 0
+    change.attempts = this.#options.rows().jobs!.attempts(row) - 1
+    return 1
+  }
+
+  /** A job that was buried is tried as often as a new one. @returns how many attempts it gets back */
+  #reset (row: number, change: Change): number {
+    const rows = this.#options.rows()
+    if (rows.state(row) !== RowState.buried) return 0
+    change.attempts = 0
+    // A job with crashes proves that the cluster has the feature level for them.
+    if (rows.jobs!.crashes(row) > 0) change.crashes = 0
+    return rows.jobs!.attempts(row)
+  }
+}

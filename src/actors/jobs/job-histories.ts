@@ -1,0 +1,47 @@
+/** What happened to jobs since this replica leads, for their statistics. The longest unchanged ones are forgotten. */
+export interface JobHistory {
+  delayMs: number
+  /** Reservations that `attempts` no longer counts: those before a kick, and postponed ones. */
+  earlierAttempts: number
+  timeouts: number
+  releases: number
+  buries: number
+  kicks: number
+}
+
+export const noHistory: Readonly<JobHistory> =
+  { delayMs: 0, earlierAttempts: 0, timeouts: 0, releases: 0, buries: 0, kicks: 0 }
+
+export class JobHistories {
+  readonly #countMax: number
+  /** When the newer generation is full, it replaces the older one. */
+  #newer = new Map<number, JobHistory>()
+  #older = new Map<number, JobHistory>()
+
+  /** @param countMax  of each of the two generations */
+  constructor (countMax: number) {
+    this.#countMax = countMax
+  }
+
+  find (id: number): Readonly<JobHistory> | undefined { return this.#newer.get(id) ?? this.#older.get(id) }
+
+  /** Returns the history of a job, for the caller to change. */
+  of (id: number): JobHistory {
+    const known = this.#newer.get(id)
+    if (known !== undefined) return known
+    const history = this.#older.get(id) ?? { ...noHistory }
+    this.#older.delete(id)
+    if (this.#newer.size >= this.#countMax) [this.#older, this.#newer] = [this.#newer, new Map()]
+    this.#newer.set(id, history)
+    return history
+  }
+
+  delete (id: number): void {
+    if (!this.#newer.delete(id)) this.#older.delete(id)
+  }
+
+  clear (): void {
+    this.#newer.clear()
+    this.#older.clear()
+  }
+}

@@ -1,0 +1,100 @@
+/** Pauses of tubes. Each is a row, so that it is replicated like a job. A request is answered after its own commit. */
+import type { Rows } from '../../pending/rows.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import type { BusyRows } from '../pending/busy-rows.ts'
+import type { PendingReplica } from '../pending/ports.ts'
+import type { Claim } from './claims.ts'
+import type { Confirmed } from './confirmed.ts'
+import type { JobEntries } from './job-entries.ts'
+import type { PauseTube } from './messages.ts'
+import type { NewJobs } from './new-jobs.ts'
+import type { Tube, Tubes } from './tubes.ts'
+
+/** Ids of pauses are above those of all jobs. */
+const firstId = 2 ** 52
+
+export interface PausesOptions {
+  readonly replica: PendingReplica
+  readonly busy: BusyRows
+  readonly rows: () => Rows
+  readonly tubes: () => Tubes<Claim>
+  readonly entries: JobEntries
+  readonly newJobs: NewJobs
+  readonly confirmed: Confirmed
+  readonly dateMs: () => number
+  readonly done: (request: PauseTube, isDone: boolean, out: Outbox) => void
+  /** Refuses a request because the log takes no entries now. */
+  readonly fail: (request: PauseTube, out: Outbox) => void
+}
+
+export class Pauses {
+  readonly #options: PausesOptions
+  /** By tube: requests that wait until the row of an earlier one is committed. */
+  readonly #waiting = new Map<string, PauseTube[]>()
+  #nextId = firstId
+
+  constructor (options: PausesOptions) {
+    this.#options = options
+  }
+
+  ask (request: PauseTube, out: Outbox): void {
+    const { replica, busy, tubes, entries, newJobs, confirmed, dateMs, done, fail } = this.#options
+    const { pauseMs, tube: name } = request
+    const waiting = this.#waiting.get(name)
+    if (waiting !== undefined) {
+      waiting.push(request)
+      return
+    }
+    const row = tubes().find(name)?.pause
+    if (row === undefined) return done(request, false, out)
+    if (busy.has(row)) return busy.wait(row, () => this.ask(request, out))
+    if (!replica.canAppend) return fail(request, out)
+    const committed = (): void => this.#answer(request, out)
+    // Nothing is written, and a newer leader may have paused the tube.
+    if (row === -1 && pauseMs <= 0) return confirmed.add(out, committed)
+    if (row === -1) {
+      newJobs.putPause(this.#nextId++, request, dateMs())
+      this.#waiting.set(name, [])
+    } else if (pauseMs > 0) entries.change(row, { due: dateMs() + pauseMs }, committed)
+    else entries.end(row, 0, committed)
+    out.turnEnd()
+  }
+
+  /** A pause with this id exists. */
+  seen (id: number): void {
+    this.#nextId = Math.max(this.#nextId, id + 1)
+  }
+
+  /**
+   * The new row of this request is committed. Call it only after the store has applied the row: an entry that is
+   * written meanwhile would be taken for committed with it.
+   */
+  stored (request: PauseTube, out: Outbox): void {
+    const waiting = this.#waiting.get(request.tube)!
+    this.#waiting.delete(request.tube)
+    this.#answer(request, out)
+    for (const next of waiting) this.ask(next, out)
+  }
+
+  /** Ends the tube's pause if its time is over. */
+  endIfDue (tube: Tube<Claim>): void {
+    const { busy, rows, tubes, entries, dateMs } = this.#options
+    const { pause } = tube
+    if (pause === -1 || rows().due(pause) > dateMs()) return
+    if (busy.has(pause)) busy.wait(pause, () => tubes().time(tube))
+    else entries.end(pause, 0, () => {})
+  }
+
+  stop (): void {
+    this.#waiting.clear()
+  }
+
+  #answer (request: PauseTube, out: Outbox): void {
+    const tube = this.#options.tubes().find(request.tube)
+    if (tube !== undefined) {
+      tube.totals.pauses++
+      if (tube.pause !== -1) tube.pauseMs = request.pauseMs
+    }
+    this.#options.done(request, true, out)
+  }
+}
