@@ -13,11 +13,13 @@ export class BrokerClock implements Clock {
   #rate = 1
   #fromWorldMs: number
   #fromLocalMs: number
-  #wallOffsetMs = 0
+  #wallOffsetMs: number
   /** When the wall clock was put back last, and the latest that it showed before: it may be put back twice in a row. */
   #putBack = { atWorldMs: -Infinity, fromMs: 0 }
 
-  constructor (world: World, startMs: number) {
+  /** @param hasDate  the wall clock begins at the same date as on all other such machines */
+  constructor (world: World, startMs: number, hasDate = false) {
+    this.#wallOffsetMs = hasDate ? -startMs : 0
     this.#world = world
     this.#fromWorldMs = world.nowMs
     this.#fromLocalMs = startMs

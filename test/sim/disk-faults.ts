@@ -4,10 +4,14 @@ import type { DiskOperation } from '../disk/faulty-disk.ts'
 import type { World } from './world.ts'
 
 export class DiskFaults {
+  readonly #world: World
+  readonly #broker: number
   readonly #chance: Chance
   readonly #diskMs: number
   /** 1: as fast as it is. */
   slowness = 1
+  /** Each sync takes this much longer. */
+  stallMs = 0
   /** Chance that a sync fails. */
   syncFails = 0
   /** Chance that an operation that is none of the above fails. */
@@ -15,17 +19,23 @@ export class DiskFaults {
 
   /** @param diskMs  what an operation takes, about; a sync several times as long */
   constructor (world: World, broker: number, diskMs: number) {
+    this.#world = world
+    this.#broker = broker
     this.#chance = world.chance(`disk-faults-${broker}`)
     this.#diskMs = diskMs
   }
 
-  delayMs (operation: DiskOperation, _path: string): number {
+  delayMs (operation: DiskOperation, path: string): number {
     const ms = this.#diskMs * (operation === 'sync' || operation === 'sync-folder' ? 5 : 1)
-    return ms * (0.5 + this.#chance.next()) * this.slowness
+    const stallMs = operation === 'sync' ? this.stallMs : 0
+    if (stallMs > 0) this.#world.note('disk-stalled', this.#broker, () => path)
+    return ms * (0.5 + this.#chance.next()) * this.slowness + stallMs
   }
 
-  fault (operation: DiskOperation, _path: string): string | undefined {
+  fault (operation: DiskOperation, path: string): string | undefined {
     const likely = operation === 'sync' ? this.syncFails : this.othersFail
-    return likely > 0 && this.#chance.next() < likely ? 'EIO' : undefined
+    if (likely === 0 || this.#chance.next() >= likely) return undefined
+    this.#world.note(operation === 'sync' ? 'sync-failed' : 'io-failed', this.#broker, () => `${operation} ${path}`)
+    return 'EIO'
   }
 }

@@ -1,6 +1,14 @@
-/** The planted bugs are found, but for those of transactions, which have a file of their own: together they take too long for one. */
+/** Each planted bug is found by its walk or scenario, with a seed that passes without the bug. */
+import t from 'tap'
+import { firstSeed } from '../seeds.ts'
 import { mutations } from './mutations/all.ts'
-import { findAll } from './mutations/find-all.ts'
-import * as ofTransactions from './mutations/transactions.ts'
+import { finderOf, search } from './mutations/look.ts'
 
-findAll(mutations.filter(mutation => !Object.values(ofTransactions).includes(mutation)))
+// A busy machine is no failure.
+t.setTimeout(900_000)
+
+for (const mutation of mutations) {
+  t.test(`${mutation.name}: ${mutation.bug}`, async t => {
+    t.ok(await search(firstSeed, mutation), `${finderOf(mutation)} finds it`)
+  })
+}

@@ -1,5 +1,6 @@
 /** Makes things go wrong, and right again after a while. */
 import type { Battlefield, FaultKind } from './faults/fault-kind.ts'
+import type { SimBroker } from './sim-broker.ts'
 import type { World } from './world.ts'
 import { machineFaults } from './faults/machine-faults.ts'
 import { networkFaults } from './faults/network-faults.ts'
@@ -8,11 +9,20 @@ export type { FaultKind } from './faults/fault-kind.ts'
 
 export const faultKinds: readonly FaultKind[] = [...machineFaults, ...networkFaults]
 
+/** @throws Error  there is no fault of that name */
+export function faultKindOf (name: string): FaultKind {
+  const kind = faultKinds.find(kind => kind.name === name)
+  if (kind === undefined) throw new Error(`there is no fault ${name}`)
+  return kind
+}
+
 export interface NemesisOptions extends Battlefield {
   readonly kinds: readonly FaultKind[]
   readonly count: number
   /** Faults begin and end within this time from now. */
   readonly withinMs: number
+  /** The longest time that one fault lasts. */
+  readonly faultMsMax: number
   /** How often what was not synced may be lost. */
   readonly lossesMax: number
 }
@@ -21,23 +31,41 @@ export interface NemesisOptions extends Battlefield {
 const afterwardsMs = 5000
 
 export class Nemesis {
-  /** By broker, when its last trouble began, and until when it may feel it. */
-  readonly #troubles = new Map<number, number>()
-  #world: World | undefined
+  readonly #world: World
+  /** The faults that have begun, each with the time until which its broker may feel it. */
+  readonly #troubles: Array<{ readonly broker: number, untilMs: number }> = []
   /** How often each kind happened. */
   readonly counts = new Map<string, number>()
 
+  constructor (world: World) {
+    this.#world = world
+  }
+
   /** Whether nothing is wrong with a broker, nor was for a while. */
   isSound (broker: number): boolean {
-    const now = this.#world?.nowMs ?? 0
+    const { nowMs } = this.#world
     // In the beginning nobody knows anybody.
-    return now > afterwardsMs && now > (this.#troubles.get(broker) ?? 0)
+    return nowMs > afterwardsMs && !this.#troubles.some(trouble => trouble.broker === broker && nowMs <= trouble.untilMs)
+  }
+
+  /** Begins one fault now. @returns the function that ends it */
+  strike (field: Battlefield, kind: FaultKind, broker: SimBroker, strength: number): () => void {
+    const world = this.#world
+    const trouble = { broker: broker.number, untilMs: Infinity }
+    this.#troubles.push(trouble)
+    this.counts.set(kind.name, (this.counts.get(kind.name) ?? 0) + 1)
+    world.note(kind.name, broker.number, () => `strength ${strength.toFixed(2)}`)
+    const end = kind.begin(field, broker, strength)
+    return () => {
+      trouble.untilMs = world.nowMs + afterwardsMs
+      world.note(`${kind.name}-over`, broker.number, () => '')
+      end()
+    }
   }
 
   /** Plans everything. */
   unleash (options: NemesisOptions): void {
-    const { world, brokers, chance, kinds, count, withinMs } = options
-    this.#world = world
+    const { world, brokers, chance, kinds, count, withinMs, faultMsMax } = options
     const lossless = kinds.filter(({ losesUnsynced, once }) => losesUnsynced !== true && once !== true)
     let lossesLeft = options.lossesMax
     for (let i = 0; i < count; i++) {
@@ -47,16 +75,9 @@ export class Nemesis {
       // More losses than are allowed become faults of another kind.
       if (kind.losesUnsynced === true && lossesLeft-- <= 0) kind = lossless[Math.floor(chance.next() * lossless.length)]!
       const broker = brokers[Math.floor(chance.next() * brokers.length)]!
-      const lastsMs = Math.min(kind.lastsMs, withinMs / 3) * chance.next() ** 2
+      const lastsMs = Math.min(kind.lastsMs, faultMsMax) * chance.next() ** 2
       world.plan((withinMs - lastsMs) * chance.next(), 'fault', undefined, () => {
-        this.counts.set(kind.name, (this.counts.get(kind.name) ?? 0) + 1)
-        world.note(kind.name, broker.number, () => `for ${Math.round(lastsMs)} ms`)
-        this.#troubles.set(broker.number, Math.max(this.#troubles.get(broker.number) ?? 0, world.nowMs + lastsMs + afterwardsMs))
-        const end = kind.begin(options, broker)
-        world.plan(lastsMs, 'fault-over', undefined, () => {
-          world.note(`${kind.name}-over`, broker.number, () => '')
-          end()
-        })
+        world.plan(lastsMs, 'fault-over', undefined, this.strike(options, kind, broker, chance.next()))
       })
     }
   }

@@ -2,11 +2,10 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import type { SeedResult } from './run-seed.ts'
-import { operationsMin, type Outcome } from './simulation.ts'
+import type { Outcome } from './simulation.ts'
 import { Violation } from './world.ts'
 import type { Shape } from './swarm.ts'
 
-const virtualMsMin = 60_000
 const faultsMin = 5
 const faultKindsMin = 3
 
@@ -29,7 +28,8 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
 
 export function shapeLine (shape: Shape): string {
   const { brokers, apart, partitions, replicas, deduplicated, ordered, flush, producers, consumers, groups, clientLatencyMs, diskMs, weather } = shape
-  return `${apart ? `${brokers} brokers apart` : `cluster of ${brokers}`}, ${partitions} partitions x ${replicas}${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
+  return `level ${shape.level}, faults for ${shape.faultsMs / 1000} s, pings every ${shape.pingMs} ms, ` +
+    `${apart ? `${brokers} brokers apart` : `cluster of ${brokers}`}, ${partitions} partitions x ${replicas}${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
     `${producers.length} producers, ${consumers} consumers, ${groups === undefined ? 'no groups' : `${groups.groups} groups of ${groups.members}`}, ${delaysOf(shape)}${transactionsOf(shape)}client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 
@@ -72,11 +72,12 @@ export function commit (): string {
 }
 
 /** What a seed must have been through to be worth its name; a violation comes first. */
-export function problemOf ({ seed, outcome, error, tookMs }: SeedResult): string | undefined {
+export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult): string | undefined {
   if (outcome === undefined) return failureLines(seed, error).join('\n')
   const { virtualMs, operations: { ok, failed, unknown }, faults } = outcome
   const faultCount = [...faults.values()].reduce((sum, count) => sum + count, 0)
-  const worth = virtualMs >= virtualMsMin && ok + failed + unknown >= operationsMin && faultCount >= faultsMin && faults.size >= faultKindsMin
+  const isLongEnough = virtualMs >= shape.faultsMs + shape.healMs && ok + failed + unknown >= shape.operationsMin
+  const worth = isLongEnough && faultCount >= faultsMin && faults.size >= faultKindsMin
   return worth ? undefined : `a seed too small: ${outcomeLine(outcome, tookMs)}`
 }
 

@@ -1,12 +1,13 @@
 /**
  * Runs seeds and says what came of them.
  *
- * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME]`
+ * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
 import { failureLines, outcomeLine, shapeLine } from './report.ts'
 import { runSeed } from './run-seed.ts'
+import { scenarioOf } from './scenarios/all.ts'
 import { Trace } from './trace.ts'
 
 const { values } = parseArgs({
@@ -15,7 +16,8 @@ const { values } = parseArgs({
     count: { type: 'string', default: '1' },
     trace: { type: 'boolean', default: false },
     from: { type: 'string', default: '0' },
-    mutation: { type: 'string' }
+    mutation: { type: 'string' },
+    scenario: { type: 'string' }
   }
 })
 const number = (name: 'seed' | 'count' | 'from'): number => {
@@ -25,15 +27,17 @@ const number = (name: 'seed' | 'count' | 'from'): number => {
 }
 
 const mutation = values.mutation === undefined ? undefined : mutationOf(values.mutation)
+const scenario = values.scenario === undefined ? undefined : scenarioOf(values.scenario)
+const replay = (['mutation', 'scenario'] as const).map(name => values[name] === undefined ? '' : ` --${name} ${values[name]}`).join('')
 const first = number('seed')
 let failed = 0
 for (let seed = first; seed < first + number('count'); seed++) {
   const trace = values.trace ? new Trace(line => process.stdout.write(`${line}\n`), number('from') * 1e6) : undefined
-  const { shape, outcome, error, tookMs } = await runSeed(seed, { trace, mutation })
+  const { shape, outcome, error, tookMs } = await runSeed(seed, { trace, mutation, scenario })
   if (outcome !== undefined) console.log(outcomeLine(outcome, tookMs))
   else {
     failed++
-    console.log(failureLines(seed, error, mutation === undefined ? '' : ` --mutation ${mutation.name}`).join('\n'))
+    console.log(failureLines(seed, error, replay).join('\n'))
   }
   if (number('count') === 1 || outcome === undefined) console.log(`    ${shapeLine(shape)}`)
 }

@@ -92,8 +92,7 @@ export class SimBroker {
     })
     this.#chance = world.chance(`broker-${number}`)
     const startMs = 1000 + Math.floor(this.#chance.next() * 1e6)
-    this.clock = new BrokerClock(world, startMs)
-    if (hasDate) this.clock.jump(-startMs)
+    this.clock = new BrokerClock(world, startMs, hasDate)
     this.faults = new DiskFaults(world, number, diskMs)
     this.disk = this.#adopt(new FaultyDisk({
       chance: world.chance(`disk-${number}`),
@@ -156,13 +155,13 @@ export class SimBroker {
   }
 
   /** Somebody removes the folder of one of its partitions while it does not run: at one moment, however slow the disk is otherwise. */
-  removePartition (): void {
+  removePartition (chosen?: string): void {
     const { disk } = this
     const topics = `${dataDir}/topics`
     disk.fault = undefined
     disk.delayMs = () => 0
     const remove = async (): Promise<void> => {
-      const folders = (await disk.list(topics)).filter(name => partitionFolder.test(name))
+      const folders = (await disk.list(topics)).filter(name => partitionFolder.test(name) && name === (chosen ?? name))
       const folder = folders[Math.floor(this.#chance.next() * folders.length)]
       if (folder === undefined) return
       this.#world.note('folder-removed', this.number, () => folder)

@@ -5,9 +5,9 @@
  *  brokers start -> topic -> clients work while faults happen -> faults end -> all writes taken within a bound -> everything is read and checked
  * ```
  */
-import { groupsTopic, internalReplicas, internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
-import { pendingLevel } from '../../src/base/pending-level.ts'
-import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
+import { metadataTopicId } from '../../src/actors/controller/options.ts'
+import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
+import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
 import { Admin } from './clients/admin.ts'
 import { Consumer } from './clients/consumer.ts'
@@ -23,14 +23,16 @@ import { SimClient } from './clients/sim-client.ts'
 import { SlotAsker } from './clients/slot-asker.ts'
 import { Transactions } from './clients/transactions.ts'
 import { ClientNetwork } from './client-network.ts'
+import type { Battlefield } from './faults/fault-kind.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
-import { pacePending } from './pending-pace.ts'
+import { pace } from './pace.ts'
 import { PeerNetwork } from './peer-network.ts'
+import { Player } from './scenarios/player.ts'
+import { type Scenario, shapeOfScenario, type Subject } from './scenarios/scenario.ts'
 import { SimBroker } from './sim-broker.ts'
 import { type Shape, shapeOf } from './swarm.ts'
 import type { Trace } from './trace.ts'
-import { paceTransactions } from './transaction-pace.ts'
 import { Watch } from './watch.ts'
 import { World } from './world.ts'
 
@@ -52,6 +54,8 @@ export interface SimulationOptions {
   readonly trace?: Trace | undefined
   /** A bug that is planted while the seed runs. */
   readonly mutation?: Mutation | undefined
+  /** Replaces the cluster and the faults that the seed would draw. */
+  readonly scenario?: Scenario | undefined
 }
 
 /** Longest time from the first start to a topic with leaders: a frame that is lost before there is a cluster costs five seconds. */
@@ -65,8 +69,6 @@ const endMs = 60_000
 const deliveryMs = 15_000
 const slotAskersCount = 3
 const slotPauseMs = 500
-/** What clients ask in a run at least. */
-export const operationsMin = 500
 
 export class Simulation {
   readonly world: World
@@ -76,15 +78,18 @@ export class Simulation {
   readonly #peers: PeerNetwork
   readonly #ledger: Ledger
   readonly #ledgerOptions: LedgerOptions
-  readonly #nemesis = new Nemesis()
+  readonly #nemesis: Nemesis
   readonly #watch: Watch
   readonly #mutation: Mutation | undefined
+  readonly #scenario: Scenario | undefined
   #offsets = 0
 
-  constructor (seed: number, { trace, mutation }: SimulationOptions = {}) {
+  constructor (seed: number, { trace, mutation, scenario }: SimulationOptions = {}) {
     this.#mutation = mutation
     const world = this.world = new World(seed, trace)
-    const shape = this.shape = shapeOf(world)
+    const shape = this.shape = scenario === undefined ? shapeOf(world) : shapeOfScenario(scenario)
+    this.#scenario = scenario
+    this.#nemesis = new Nemesis(world)
     const clients = this.#clients = new ClientNetwork(world, shape.clientLatencyMs)
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
@@ -105,18 +110,13 @@ export class Simulation {
   /** @throws Violation */
   run (): Outcome {
     const takeOut = this.#mutation?.plant()
-    const { max } = featureRange
-    setLevel(levelOf(this.shape))
-    const restorePace = pacePending(this.world, this.shape.delays ?? this.shape.jobs)
-    const restoreTransactions = paceTransactions(this.shape.transactions)
+    const restorePace = pace(this.world, this.shape)
     this.#watch.begin()
     try {
       return this.#run()
     } finally {
       this.#watch.end()
-      setLevel(max)
       restorePace()
-      restoreTransactions()
       takeOut?.()
     }
   }
@@ -128,11 +128,8 @@ export class Simulation {
     world.run(beginMs, () => parts.every(({ ready }) => ready()))
     if (!parts.every(({ ready }) => ready())) world.violate('Liveness', `no topic after ${beginMs} ms without faults`)
     for (const { start } of parts) start()
-    const faultsEndMs = world.nowMs + shape.faultsMs
-    this.#nemesis.unleash({
-      world, brokers, clients: this.#clients, peers: this.#peers, chance: world.chance('nemesis'), kinds: shape.faults, count: shape.faultCount, withinMs: shape.faultsMs, lossesMax: shape.flush === 'always' ? Infinity : 1
-    })
-    world.run(faultsEndMs)
+    this.#haveFaults()
+    const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
     world.run(faultsEndMs + recoveryMsMax, () => parts.every(({ takesWrites }) => takesWrites()))
     for (const { takesWrites, name } of parts) if (!takesWrites()) world.violate('Liveness', `${name}: a partition takes no writes ${recoveryMsMax} ms after the last fault`)
@@ -146,7 +143,7 @@ export class Simulation {
       for (const { transactions, name } of parts) if (!transactions!.areSettled) world.violate('Liveness', `${name}: a transactional producer commits nothing within ${settleMsMax} ms after the last fault`)
     }
     // Where faults kept the clients from asking much, they ask on for a while.
-    world.run(world.nowMs + endMs, () => this.#ledger.operations >= operationsMin)
+    world.run(world.nowMs + endMs, () => this.#ledger.operations >= shape.operationsMin)
     for (const { stop } of parts) stop()
     const lastMs = world.nowMs + endMs
     world.run(lastMs, () => parts.every(({ idle }) => idle()))
@@ -171,6 +168,24 @@ export class Simulation {
       events: world.events,
       digest: world.digest.hex
     }
+  }
+
+  #haveFaults (): void {
+    const { world, shape, brokers } = this
+    const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
+    const field = { world, brokers, clients: this.#clients, peers: this.#peers, chance: world.chance('nemesis') }
+    const endMs = world.nowMs + withinMs
+    const lossesMax = shape.flush === 'always' ? Infinity : 1
+    this.#nemesis.unleash({ ...field, kinds, count, withinMs, faultMsMax, lossesMax })
+    if (this.#scenario !== undefined) this.#play(this.#scenario, field)
+    world.run(Math.max(endMs, world.nowMs))
+  }
+
+  #play ({ subject = 'main', script }: Scenario, field: Battlefield): void {
+    const { world, brokers: servers, clients: net } = field
+    const client = new SimClient({ name: 'player', world, net, servers, topic: topicsOfSubjects[subject] })
+    const folder = (): string => `${subject === 'metadata' ? metadataTopicId : client.topicId}-0`
+    new Player({ field, nemesis: this.#nemesis, client, subject: () => this.#watch.groupIn(folder()) }).play(script)
   }
 
   /** The clients of one cluster. */
@@ -260,7 +275,7 @@ export class Simulation {
     let created = 0
     const admin = new Admin(client('admin'), ledger)
     // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their broker.
-    const level = levelOf(shape)
+    const { level } = shape
     const whenRaised = (then: () => void): void => level === firstFeatureLevel ? then() : admin.awaitLevel(level, then)
     whenRaised(() => admin.createTopic({
       partitions: shape.partitions, replicas: shape.replicas, configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...shape.deduplicated ? dedupSettings : []]
@@ -280,9 +295,9 @@ export class Simulation {
     const probes = keys.map((_, partition) => new Producer({
       client: client(`probe-${partition}`), ledger, keys, partitions: [partition], idempotent: true, acks: -1, inFlightMax: 1, pauseMs: 1, recordsMax: 1, valueBytesMax: 1, batchesMax: 1, deliveryMs: recoveryMsMax
     }))
-    const pruners = shape.prunePauseMs === Infinity ? [] : [new Pruner(client('pruner', 'short'), shape.prunePauseMs)]
+    const pruners = shape.prunePauseMs === Infinity ? [] : [new Pruner(client('pruner', prunedTopic), shape.prunePauseMs)]
     const slotAskers = Array.from({ length: shape.ordered ? slotAskersCount : 0 }, (_, i) => new SlotAsker(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what)))
-    const prunerAdmin = new Admin(client('pruner-admin', 'short'), ledger)
+    const prunerAdmin = new Admin(client('pruner-admin', prunedTopic), ledger)
     for (const pruner of pruners) whenRaised(() => prunerAdmin.createTopic({ partitions: 1, replicas: Math.min(members.length, 3), configs: [] }, () => pruner.start()))
     let last: LastReader | undefined
     return {
@@ -332,22 +347,20 @@ export class Simulation {
 const delaysTopic = 'later'
 /** The one that transactions write to. */
 const transfersTopic = 'transfers'
+const prunedTopic = 'short'
+const topicsOfSubjects: Readonly<Record<Subject, string>> = {
+  metadata: 't1',
+  main: 't1',
+  pruned: prunedTopic,
+  delays: delaysTopic,
+  transfers: transfersTopic,
+  groups: groupsTopic.name,
+  jobs: jobsTopic.name,
+  transactions: transactionsTopic.name
+}
 
 /** Clocks jump by an hour. */
 const dedupSettings = [{ name: 'ringmq.dedup', value: 'content' }, { name: 'ringmq.dedup.ttl.ms', value: String(30 * 86_400_000) }]
-
-/** The lowest at which a world's clients can do what they do. */
-function levelOf ({ deduplicated, groups, delays, jobs, transactions }: Shape): number {
-  return deduplicated ? dedupLevel : transactions !== undefined ? transactionsTopic.level : jobs !== undefined ? jobsTopic.level : delays !== undefined ? pendingLevel : groups !== undefined ? internalTopicsLevel : firstFeatureLevel
-}
-
-/**
- * Up to which all brokers work. Without groups it is the first one: the partitions of the topic that groups live in would be most of the work of
- * such a run.
- */
-function setLevel (max: number): void {
-  Object.assign(featureRange, { max })
-}
 
 interface Part {
   readonly name: string

@@ -2,7 +2,9 @@
  * Runs seed after seed until time is up, and notes what came of each in a file named by the state of the replicated code: a run that was
  * stopped goes on where it was, and several add up.
  *
- * `npm run sim:soak -- --minutes M [--workers 1|2] [--out FOLDER] [--first SEED]`
+ * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]`
+ *
+ * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes.
  *
  * ```
  *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds
@@ -19,7 +21,8 @@ import { Violation } from './world.ts'
 
 const { values } = parseArgs({
   options: {
-    minutes: { type: 'string', default: '10' },
+    minutes: { type: 'string' },
+    seeds: { type: 'string' },
     workers: { type: 'string', default: '1' },
     out: { type: 'string', default: join(import.meta.dirname, 'results') },
     first: { type: 'string', default: '1' },
@@ -29,7 +32,7 @@ const { values } = parseArgs({
   }
 })
 const reportEvery = 100
-const workersMax = 2
+const minutesDefault = 10
 
 if (values.from !== undefined) await work(Number(values.from), Number(values.step))
 else await soak()
@@ -55,12 +58,14 @@ async function soak (): Promise<void> {
   mkdirSync(values.out, { recursive: true })
   const path = join(values.out, `${replicatedState()}.txt`)
   const before = existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(line => line !== '').map(line => line.split(/\s+/)) : []
-  const count = Math.min(Math.max(1, Number(values.workers)), workersMax)
+  const count = positive('workers')!
+  const seedsMax = positive('seeds') ?? Infinity
+  const minutes = positive('minutes') ?? (seedsMax === Infinity ? minutesDefault : undefined)
+  const over = Promise.withResolvers<void>()
   const done = new Set(before.map(([seed]) => Number(seed)))
   let first = Number(values.first)
   while (done.has(first)) first++
   const started = performance.now()
-  const end = started + Number(values.minutes) * 60_000
   let seeds = 0
   let failures = 0
   console.log(`${path}: ${before.length} seeds there, on from ${first} with ${count} ${count === 1 ? 'worker' : 'workers'}`)
@@ -70,19 +75,26 @@ async function soak (): Promise<void> {
     appendFileSync(path, `${line}\n`)
     seeds++
     if (line.split(/\s+/)[1] !== 'ok') failures++
-    if (seeds % reportEvery === 0) console.log(summary(seeds, failures, performance.now() - started))
+    if (seeds >= seedsMax) over.resolve()
+    else if (seeds % reportEvery === 0) console.log(summary(seeds, failures, performance.now() - started))
   }))
-  const interrupted = new Promise<void>(resolve => process.once('SIGINT', () => resolve()))
-  const time = Promise.withResolvers<void>()
-  const timer = setTimeout(time.resolve, end - performance.now())
-  await Promise.race([interrupted, time.promise, ...workers.map(({ ended }) => ended)])
+  process.once('SIGINT', () => over.resolve())
+  const timer = minutes === undefined ? undefined : setTimeout(over.resolve, minutes * 60_000)
+  const isWorkerLost = await Promise.race([over.promise.then(() => false), ...workers.map(({ ended }) => ended.then(() => true))])
   clearTimeout(timer)
   for (const { child } of workers) child.kill()
   await Promise.all(workers.map(({ ended }) => ended))
   console.log(summary(seeds, failures, performance.now() - started))
   const all = before.filter(([, what]) => what !== 'ok').length + failures
   console.log(`${before.length + seeds} seeds of state ${replicatedState()} in all, ${all} with a violation`)
-  if (failures > 0) process.exitCode = 1
+  if (isWorkerLost) console.error('A worker ended before the soak did.')
+  if (failures > 0 || isWorkerLost) process.exitCode = 1
+}
+
+function positive (name: 'minutes' | 'seeds' | 'workers'): number | undefined {
+  const value = values[name] === undefined ? undefined : Number(values[name])
+  if (value !== undefined && !(value > 0)) throw new Error(`--${name} ${values[name]}: a number above 0 is expected`)
+  return value
 }
 
 function startWorker (from: number, step: number, onLine: (line: string) => void): { child: ChildProcess, ended: Promise<void> } {

@@ -1,6 +1,9 @@
 /** What a seed's world is like: every seed draws another shape, so that no combination stays untried. */
 import type { BrokerConfig } from '../../src/base/config.ts'
+import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
+import { pendingLevel } from '../../src/base/pending-level.ts'
 import type { Chance } from '../../src/base/prng.ts'
+import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { Weather } from './peer-network.ts'
 import type { World } from './world.ts'
@@ -18,6 +21,8 @@ export interface GroupsShape {
   readonly members: number
   /** Between two requests of a member, about: far below its session. */
   readonly pauseMs: number
+  /** Members leave and join often, and never fall silent: there are many rebalances, and each is short. */
+  readonly restless: boolean
 }
 
 /** A topic with delayed messages, beside the one that every cluster has. */
@@ -56,6 +61,8 @@ export interface TransactionsShape {
   readonly batchesMax: number
   /** More ids, which copy what others have committed, as members of a group. */
   readonly copiers: number
+  /** The copiers' group is restless, as in {@link GroupsShape}, and they hesitate before they commit. */
+  readonly restless: boolean
   /** The highest epoch that a producer gets before it needs a new id. */
   readonly epochMax: number
   /** How many questions a coordinator may have open to those who need markers. */
@@ -66,7 +73,24 @@ export interface TransactionsShape {
   readonly changePauseMs: number
 }
 
-export interface Shape {
+/** How long a run lasts. */
+export interface Schedule {
+  /** How long faults happen, and how long there are none before the end. */
+  readonly faultsMs: number
+  readonly healMs: number
+  /** The longest time that one fault lasts. */
+  readonly faultMsMax: number
+  /** Clients go on after the faults until they have sent this many requests. */
+  readonly operationsMin: number
+}
+
+export interface Shape extends Schedule {
+  /** The highest feature level that the brokers support. */
+  readonly level: number
+  /** The interval of liveness pings between brokers. */
+  readonly pingMs: number
+  /** The number of partitions of the internal topics for groups and for transactions. */
+  readonly internalPartitions: number
   readonly brokers: number
   /** Every broker is a cluster of its own. */
   readonly apart: boolean
@@ -82,9 +106,6 @@ export interface Shape {
   readonly clientLatencyMs: number
   readonly weather: Weather
   readonly diskMs: number
-  /** How long faults happen, and how long there are none before the end. */
-  readonly faultsMs: number
-  readonly healMs: number
   readonly faults: readonly FaultKind[]
   readonly faultCount: number
   readonly producers: readonly ClientShape[]
@@ -109,9 +130,23 @@ export interface Shape {
   readonly transactions: TransactionsShape | undefined
 }
 
-type BasicShape = Omit<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>
+type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>
+type BasicShape = Omit<Shape, keyof Features | 'level' | 'internalPartitions'>
 
-const operationsWanted = 600
+/** A run takes a copy, because it lowers the product's own value. */
+export const newestLevel: number = featureRange.max
+
+/** Faults follow each other closely, and most events are work instead of heartbeats. */
+export const shortSchedule: Schedule = { faultsMs: 12_000, healMs: 1000, faultMsMax: 5000, operationsMin: 200 }
+/** Long enough for sessions, patience and other slow timeouts to expire during the faults. */
+const longSchedule: Schedule = { faultsMs: 45_000, healMs: 15_000, faultMsMax: 15_000, operationsMin: 500 }
+
+/** The share of seeds on the long schedule. */
+const longShare = 0.1
+/** The share of seeds that draw any level at which their clients can work; all others run at the newest. */
+const anyLevelShare = 0.25
+/** The share of seeds with all 16 partitions of the internal topics, which are most of the work of such a run. */
+const allPartitionsShare = 0.05
 /** Of all seeds, those with brokers that know nothing of each other. */
 const apartShare = 0.1
 /** Of all others, those that {@link lookIntoCorners}. */
@@ -131,8 +166,7 @@ const orderedShare = 0.7
 
 export function shapeOf (world: World): Shape {
   const deduplicated = world.chance('deduplicated').next() < deduplicatedShare
-  return {
-    ...lookIntoCorners(drawShape(world.chance('shape')), world.chance('corners')),
+  const features = {
     deduplicated,
     ordered: deduplicated && world.chance('ordered').next() < orderedShare,
     groups: drawGroups(world.chance('groups')),
@@ -140,12 +174,39 @@ export function shapeOf (world: World): Shape {
     jobs: drawJobs(world.chance('jobs')),
     transactions: drawTransactions(world.chance('transaction'))
   }
+  const schedule = world.chance('schedule').next() < longShare ? longSchedule : shortSchedule
+  return {
+    ...lookIntoCorners(drawShape(world.chance('shape'), schedule), world.chance('corners')),
+    ...features,
+    level: drawLevel(world.chance('level'), lowestLevelOf(features)),
+    internalPartitions: world.chance('internal-partitions').next() < allPartitionsShare ? 16 : 2
+  }
+}
+
+/** The lowest feature level at which the clients of a run can work. */
+function lowestLevelOf ({ deduplicated, groups, delays, jobs, transactions }: Features): number {
+  if (deduplicated) return dedupLevel
+  if (transactions !== undefined) return transactionsTopic.level
+  if (jobs !== undefined) return jobsTopic.level
+  if (delays !== undefined) return pendingLevel
+  return groups === undefined ? firstFeatureLevel : internalTopicsLevel
+}
+
+/** The level before the newest is drawn most often: every cluster works at it during an upgrade. */
+function drawLevel (chance: Chance, lowest: number): number {
+  if (chance.next() >= anyLevelShare) return newestLevel
+  return Math.max(lowest, newestLevel - 1 - Math.floor(chance.next() ** 2 * (newestLevel - firstFeatureLevel)))
 }
 
 /** From a chance of its own: what a seed without groups does, it did before there were any. */
 function drawGroups (chance: Chance): GroupsShape | undefined {
   if (chance.next() >= groupsShare) return undefined
-  return { groups: 1 + Math.floor(chance.next() * 3), members: 2 + Math.floor(chance.next() * 2), pauseMs: 200 + 800 * chance.next() }
+  return {
+    groups: 1 + Math.floor(chance.next() * 3),
+    members: 2 + Math.floor(chance.next() * 2),
+    pauseMs: 150 + 500 * chance.next(),
+    restless: chance.next() < 0.5
+  }
 }
 
 /** From a chance of its own too. */
@@ -180,11 +241,12 @@ function drawTransactions (chance: Chance): TransactionsShape | undefined {
     changePauseMs: 3000 + 7000 * chance.next(),
     epochMax: [1, 3, 32_766][Math.floor(chance.next() * 3)]!,
     questionsMax: [4, 1000][Math.floor(chance.next() * 2)]!,
-    copiers: [0, 0, 1, 2, 3][Math.floor(chance.next() * 5)]!
+    copiers: [0, 0, 1, 2, 3][Math.floor(chance.next() * 5)]!,
+    restless: chance.next() < 0.5
   }
 }
 
-function drawShape (chance: Chance): BasicShape {
+function drawShape (chance: Chance, schedule: Schedule): BasicShape {
   const below = (end: number): number => Math.floor(chance.next() * end)
   const between = (from: number, to: number): number => from + below(to - from + 1)
   const pick = <T>(items: readonly T[]): T => items[below(items.length)]!
@@ -192,16 +254,17 @@ function drawShape (chance: Chance): BasicShape {
   const brokers = pick([3, 3, 3, 4, 5])
   const replicas = apart ? 1 : Math.min(brokers, pick([1, 2, 3, 3, 3, 3, 5]))
   const flush = pick(['always', 'always', 'always', 'os', 'interval'] as const)
-  const faultsMs = between(45_000, 48_000)
-  const healMs = 15_000
   const producerCount = between(2, 4)
   const consumers = between(2, 3)
-  const pauseMs = (faultsMs + healMs) * (producerCount + consumers) / operationsWanted
+  const { faultsMs, healMs, operationsMin } = schedule
+  const pauseMs = (faultsMs + healMs) * (producerCount + consumers) / (1.3 * operationsMin)
   const kinds = drawFaults(chance, { apart, replicas, flush })
-  const changePauseMs = pick([Infinity, 2000, 5000])
+  const changePauseMs = pick([Infinity, 1000, 3000])
   const checkQuorum = chance.next() < 0.9
   const clear = chance.next() < 0.7
   const shape = {
+    ...schedule,
+    pingMs: pick([100, 200, 250, 250]),
     brokers,
     apart,
     partitions: between(1, 4),
@@ -215,7 +278,8 @@ function drawShape (chance: Chance): BasicShape {
       performanceWriteCacheBytes: 1 << 20,
       performanceReadCacheBytes: 1 << 20,
       autoCreateTopics: false,
-      raftRttMs: pick([20, 50, 50]),
+      raftRttMs: pick([20, 50, 50, 50, 50]),
+      raftHeartbeatRtt: pick([2, 2, 4]),
       raftCheckQuorum: checkQuorum,
       enableFollowerRead: chance.next() < 0.5,
       performanceMaxBatchBytes: pick([1024, 4096, 1 << 20])
@@ -226,8 +290,6 @@ function drawShape (chance: Chance): BasicShape {
       ? { latencyMs: pick([0.1, 1, 5]), loses: 0, doubles: 0, delays: 0 }
       : { latencyMs: pick([0.1, 1, 5]), loses: 0.02 * chance.next(), doubles: 0.02 * chance.next(), delays: 0.05 * chance.next() },
     diskMs: pick([0.02, 0.1, 1]),
-    faultsMs,
-    healMs,
     faults: kinds,
     faultCount: between(6, 12),
     producers: Array.from({ length: producerCount }, () => {
@@ -257,7 +319,7 @@ function lookIntoCorners (shape: BasicShape, chance: Chance): BasicShape {
   // One of three may lose its log, if nobody moves away from the other two meanwhile.
   const mayLoseLog = shape.replicas >= 3 && shape.changePauseMs === Infinity
   const kinds = shape.flush === 'always' ? faultKinds.filter(({ corner, once }) => corner === true && (once !== true || mayLoseLog)) : []
-  return { ...shape, config: { ...shape.config, logSegmentBytes: 1024 }, prunePauseMs: 600, faults: [...kinds, ...shape.faults] }
+  return { ...shape, config: { ...shape.config, logSegmentBytes: 1024 }, prunePauseMs: 300, faults: [...kinds, ...shape.faults] }
 }
 
 /** Each seed leaves some kinds out: what always happens together hides what comes of the one alone. */

@@ -72,6 +72,11 @@ export class Watch {
   /** Groups of topics by their key alone: topic ids are unique. */
   readonly #byKey = new Map<string, GroupView>()
 
+  /** Returns the Raft group whose log lies in a folder of this name. */
+  groupIn (folder: string): GroupView | undefined {
+    return this.#byKey.get(folder)
+  }
+
   get elections (): number {
     let count = 0
     for (const { leaders } of this.#groups.values()) count += leaders.size

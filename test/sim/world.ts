@@ -43,6 +43,8 @@ export class World {
   readonly #trace: Trace | undefined
   /** What waits for paused runs. */
   readonly #held = new Map<Life, Planned[]>()
+  /** How often each note was made, by broker. */
+  readonly #notes = new Map<string, number[]>()
   #order = 0
   #violation: Violation | undefined
 
@@ -81,7 +83,15 @@ export class World {
   note (name: string, broker: number, detail: () => string): void {
     this.digest.addText(name)
     this.digest.add(broker)
+    let counts = this.#notes.get(name)
+    if (counts === undefined) this.#notes.set(name, counts = [])
+    counts[broker] = (counts[broker] ?? 0) + 1
     this.#trace?.line(this.now, broker, `* ${name}`, detail())
+  }
+
+  /** Returns how often a note was made about a broker so far. */
+  noted (name: string, broker: number): number {
+    return this.#notes.get(name)?.[broker] ?? 0
   }
 
   /** For the trace alone. */

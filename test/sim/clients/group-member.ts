@@ -17,6 +17,8 @@ export interface GroupMemberOptions extends GroupClientOptions {
   readonly pauseMs: number
   /** A producer commits its offsets, in transactions; left out: it does so itself. */
   readonly isMute?: boolean
+  /** See `GroupsShape.restless`. */
+  readonly restless: boolean
 }
 
 const joinVersion = 9
@@ -28,6 +30,8 @@ const rebalanceTimeoutMs = 5000
 /** As Kafka's clients do: until a rebalance is over for certain. */
 const joinMs = rebalanceTimeoutMs + 5000
 const retryMs = 200
+/** The share of its steps in which a restless member leaves. These include all in which another would fall silent. */
+const restlessShare = 0.06
 const protocol = { type: 'consumer', name: 'shares' }
 
 export class GroupMember {
@@ -134,7 +138,7 @@ export class GroupMember {
   #work (): void {
     const { chance } = this.#client
     const kind = chance.next()
-    if (!this.#isCalm && kind < 0.02) this.#leave()
+    if (!this.#isCalm && kind < (this.#options.restless ? restlessShare : 0.02)) this.#leave()
     // Its session ends without it, and another one comes in its place.
     else if (!this.#isCalm && kind < 0.04) this.#later(() => this.#begin(), sessionTimeoutMs * chance.next())
     else if (this.#options.isMute === true) this.#heartbeat()

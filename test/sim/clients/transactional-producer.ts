@@ -42,6 +42,8 @@ export interface TransactionalProducerOptions {
   readonly tell: (what: (invariant: Invariant) => void) => void
   /** It copies what it gets from there, in place of writing anything. */
   readonly input?: (client: SimClient) => ChainInput
+  /** It waits before it sends its offsets, and again before it commits, so that its group may rebalance meanwhile. */
+  readonly hesitates?: boolean
   /** It has an identity. */
   readonly introduced: () => void
   /** Whether another instance may have taken its place. */
@@ -57,6 +59,7 @@ const versions = {
 } as const
 const addVersion = 3
 const retryMs = 100
+const hesitationMsMax = 1500
 /** Clocks may be so much too fast. */
 const clockShare = 0.88
 /** Longer than a request waits for the end of the last transaction. */
@@ -206,7 +209,7 @@ export class TransactionalProducer {
       identity: this.#identity!,
       produceVersion: this.#versions.produce,
       number: transaction.number,
-      settled: () => { if (this.#batchesLeft === 0) this.#later(0, () => this.#complete()) },
+      settled: () => { if (this.#batchesLeft === 0) this.#later(this.#hesitationMs, () => this.#complete()) },
       failed: errorCode => this.#refused(errorCode)
     })
     if (this.#batchesLeft === 0) this.#complete()
@@ -265,8 +268,12 @@ export class TransactionalProducer {
       if (this.#isGone) return
       if (again.has(errorCode)) this.#later(retryMs, () => this.#sendOffsets())
       else if (errorCode !== ErrorCode.NONE) this.#refused(errorCode)
-      else this.#later(0, () => this.#finish(this.#isCommit))
+      else this.#later(this.#hesitationMs, () => this.#finish(this.#isCommit))
     })
+  }
+
+  get #hesitationMs (): number {
+    return this.#options.hesitates === true ? hesitationMsMax * this.#client.chance.next() ** 2 : 0
   }
 
   /** What was written cannot be committed. */

@@ -63,7 +63,7 @@ export class Transactions {
       ...common, ...more, client: instance => client(`transactor-${first + i}.${instance}`), transactionalId: this.#idOf(first + i)
     }))
     this.#ids = idsFrom(0, ids, {})
-    this.#chain = idsFrom(ids, copiers, { input: (client: SimClient) => this.#inputOf(client) })
+    this.#chain = idsFrom(ids, copiers, { input: (client: SimClient) => this.#inputOf(client), hesitates: shape.restless })
     const all = [...keys.keys()]
     const plain = Array.from({ length: plainProducers }, (_, i) => new Producer({
       client: client(`plain-${i}`), ledger, keys, partitions: all, idempotent: true, acks: -1, inFlightMax: 3, pauseMs, recordsMax, valueBytesMax, batchesMax: Infinity, deliveryMs: 15_000
@@ -77,9 +77,9 @@ export class Transactions {
   get #group (): string { return `${this.#options.name} chain` }
 
   #inputOf (client: SimClient): ChainInput {
-    const { onBatch, shape: { pauseMs }, tell } = this.#options
+    const { onBatch, shape: { pauseMs, restless }, tell } = this.#options
     const member = new GroupMember({
-      client: this.#options.client(`member-${client.name}`), group: this.#group, partitions: this.#keys.length, pauseMs, isMute: true, tell, nextOffset: () => 0
+      client: this.#options.client(`member-${client.name}`), group: this.#group, partitions: this.#keys.length, pauseMs, isMute: true, restless, tell, nextOffset: () => 0
     })
     if (this.#isCalm) member.calm()
     this.#members.push(member)

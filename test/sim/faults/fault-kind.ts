@@ -11,6 +11,9 @@ export interface Battlefield {
   readonly clients: ClientNetwork
   readonly peers: PeerNetwork
   readonly chance: Chance
+  /** What a script aims at: the other end of a cut link, and the folder of a partition. Else they are drawn. */
+  readonly peer?: number | undefined
+  readonly partition?: string | undefined
 }
 
 export interface FaultKind {
@@ -29,6 +32,11 @@ export interface FaultKind {
   readonly corner?: boolean
   /** Longest it lasts, in milliseconds. */
   readonly lastsMs: number
-  /** Begins it at one broker, and returns how it ends. Ending it after the broker's run is over does no harm. */
-  begin (field: Battlefield, broker: SimBroker): () => void
+  /** The note which proves that the fault had an effect on its broker. Left out if it always has one. */
+  readonly evidence?: string
+  /**
+   * Begins it at one broker, and returns how it ends. Ending it after the broker's run is over does no harm.
+   * @param strength  from 0 to 1
+   */
+  begin (field: Battlefield, broker: SimBroker, strength: number): () => void
 }

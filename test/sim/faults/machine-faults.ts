@@ -42,20 +42,22 @@ export const machineFaults: readonly FaultKind[] = [
   },
   {
     name: 'failed-sync',
+    evidence: 'sync-failed',
     losesUnsynced: true,
     lastsMs: 3000,
-    begin: ({ chance }, broker) => {
-      broker.faults.syncFails = 0.02 + 0.3 * chance.next()
+    begin: (_field, broker, strength) => {
+      broker.faults.syncFails = 0.02 + 0.3 * strength
       return () => { broker.faults.syncFails = 0 }
     }
   },
   {
     name: 'dying-disk',
+    evidence: 'sync-failed',
     losesUnsynced: true,
     corner: true,
     lastsMs: 3000,
-    begin: ({ world, chance }, broker) => {
-      broker.faults.syncFails = 0.2 + 0.5 * chance.next()
+    begin: ({ world, chance }, broker, strength) => {
+      broker.faults.syncFails = 0.2 + 0.5 * strength
       return () => {
         broker.faults.syncFails = 0
         broker.crash()
@@ -65,53 +67,64 @@ export const machineFaults: readonly FaultKind[] = [
   },
   {
     name: 'lost-folder',
+    evidence: 'folder-removed',
     corner: true,
     once: true,
     lastsMs: 3000,
-    begin: (_field, broker) => {
+    begin: ({ partition }, broker) => {
       broker.kill()
-      broker.removePartition()
+      broker.removePartition(partition)
       return () => broker.start()
     }
   },
   {
     name: 'failed-io',
+    evidence: 'io-failed',
     losesUnsynced: true,
     lastsMs: 2000,
-    begin: ({ chance }, broker) => {
-      broker.faults.othersFail = 0.01 + 0.1 * chance.next()
+    begin: (_field, broker, strength) => {
+      broker.faults.othersFail = 0.01 + 0.1 * strength
       return () => { broker.faults.othersFail = 0 }
     }
   },
   {
     name: 'slow-disk',
     lastsMs: 8000,
-    begin: ({ chance }, broker) => {
-      broker.faults.slowness = 10 ** (1 + 2 * chance.next())
+    begin: (_field, broker, strength) => {
+      broker.faults.slowness = 10 ** (1 + 2 * strength)
       return () => { broker.faults.slowness = 1 }
+    }
+  },
+  {
+    name: 'stalled-disk',
+    evidence: 'disk-stalled',
+    lastsMs: 4000,
+    begin: (_field, broker, strength) => {
+      broker.faults.stallMs = 200 + 1800 * strength
+      return () => { broker.faults.stallMs = 0 }
     }
   },
   {
     name: 'full-disk',
     lastsMs: 8000,
-    begin: ({ chance }, broker) => {
-      broker.room(Math.floor(chance.next() * 4096))
+    begin: (_field, broker, strength) => {
+      broker.room(Math.floor((1 - strength) * 4096))
       return () => broker.room(Infinity)
     }
   },
   {
     name: 'clock-drift',
     lastsMs: 20_000,
-    begin: ({ chance }, broker) => {
-      broker.clock.setRate(0.9 + 0.2 * chance.next())
+    begin: (_field, broker, strength) => {
+      broker.clock.setRate(0.9 + 0.2 * strength)
       return () => broker.clock.setRate(1)
     }
   },
   {
     name: 'clock-jump',
     lastsMs: 10_000,
-    begin: ({ chance }, broker) => {
-      const ms = Math.floor((chance.next() - 0.5) * 7_200_000)
+    begin: (_field, broker, strength) => {
+      const ms = Math.floor((strength - 0.5) * 7_200_000)
       broker.clock.jump(ms)
       return () => broker.clock.jump(-ms)
     }

@@ -49,7 +49,8 @@ export const networkFaults: readonly FaultKind[] = [
     multi: true,
     lastsMs: 10_000,
     begin: (field, { number }) => {
-      const { chance } = field
+      const { chance, peer } = field
+      if (peer !== undefined) return cutAll(field, [[number, peer]])
       const candidates = others(field, number)
       const other = candidates[Math.floor(chance.next() * candidates.length)]!
       return cutAll(field, chance.next() < 0.5 ? [[number, other]] : [[number, other], [other, number]])

@@ -4,6 +4,7 @@ import type { Mutation } from './mutation.ts'
 export const acknowledgeBeforeSync: Mutation = {
   name: 'acknowledge-before-sync',
   bug: 'replicas call durable what is only in memory',
+  scenario: 'crashing-leaders',
   plant: () => {
     const truth = Object.getOwnPropertyDescriptor(ReplicaLog.prototype, 'durableEnd')!
     Object.defineProperty(ReplicaLog.prototype, 'durableEnd', { configurable: true, get (this: ReplicaLog) { return this.endOffset } })

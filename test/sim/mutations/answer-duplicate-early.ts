@@ -4,6 +4,7 @@ import { override, type Mutation } from './mutation.ts'
 export const answerDuplicateEarly: Mutation = {
   name: 'answer-duplicate-early',
   bug: 'a batch that is sent again is acknowledged before the original is committed',
+  scenario: 'stalled-followers',
   plant: () => override(ProducerState.prototype, 'check', truth => function (this: ProducerState, ...batch) {
     const check = truth.call(this, ...batch)
     // As if the original stood before the log's start.

@@ -7,6 +7,7 @@ import { override, type Mutation } from './mutation.ts'
 export const commitOlderTerm: Mutation = {
   name: 'commit-older-term',
   bug: 'a leader commits entries of older terms by counting who holds them',
+  scenario: 'lagging-follower',
   plant: () => {
     const count = (raft: Raft): void => {
       const { leading, self, log } = raft

@@ -2,12 +2,12 @@ import { Raft } from '../../../src/raft/raft.ts'
 import { isJoint } from '../../../src/raft/configuration.ts'
 import { quorumEnd } from '../../../src/raft/quorum.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { movesOften, override, type Mutation } from './mutation.ts'
+import { override, type Mutation } from './mutation.ts'
 
 export const countNewMajorityOnly: Mutation = {
   name: 'count-new-majority-only',
   bug: 'while the members change only the new ones must agree',
-  shows: movesOften,
+  scenario: 'moves',
   plant: () => override(Raft.prototype, 'step', truth => function (this: Raft, message) {
     truth.call(this, message)
     const { leading, self, log, configurations: { current } } = this

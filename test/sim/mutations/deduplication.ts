@@ -5,7 +5,6 @@ import { override, type Mutation } from './mutation.ts'
 export const forgetMessages: Mutation = {
   name: 'forget-messages',
   bug: 'only the leader remembers messages, so the next one stores those again that come again',
-  // Others than idempotent producers send a batch again without a sequence.
-  shows: ({ deduplicated, producers }) => deduplicated && producers.some(({ idempotent }) => !idempotent),
+  scenario: 'repetitions',
   plant: () => override(PartitionState.prototype, 'remember', () => () => {})
 }

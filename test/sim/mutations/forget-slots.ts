@@ -5,7 +5,7 @@ import { override, type Mutation } from './mutation.ts'
 export const forgetSlots: Mutation = {
   name: 'forget-slots',
   bug: 'a snapshot of the metadata has no slots, so a controller that started with one gives them out again',
-  shows: ({ ordered, apart, partitions, settingsPauseMs }) => ordered && !apart && partitions > 1 && settingsPauseMs !== Infinity,
+  scenario: 'metadata-snapshots',
   plant: () => override(Metadata.prototype, 'restore', truth => function (this: Metadata, packed) {
     truth.call(this, packed)
     for (const topic of this.state.topics.values()) topic.slots = undefined

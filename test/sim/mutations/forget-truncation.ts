@@ -5,6 +5,7 @@ import { override, type Mutation } from './mutation.ts'
 export const forgetTruncatedTerms: Mutation = {
   name: 'forget-truncated-terms',
   bug: 'a log that was cut still has the terms of what was cut off',
+  walk: 'log',
   plant: () => override(LeaderEpochs.prototype, 'truncate', () => () => {})
 }
 

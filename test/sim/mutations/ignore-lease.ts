@@ -4,7 +4,7 @@ import { override, type Mutation } from './mutation.ts'
 export const ignoreLease: Mutation = {
   name: 'ignore-lease',
   bug: 'a voter that hears from its leader votes for somebody else all the same',
-  shows: ({ leadersStay, replicas, faults }) => leadersStay && replicas >= 3 && faults.some(({ name }) => name === 'deaf' || name === 'isolated'),
+  scenario: 'deaf-follower',
   plant: () => override(Raft.prototype, 'step', truth => function (this: Raft, message) {
     if (message.kind !== 'vote' && message.kind !== 'pre-vote') return truth.call(this, message)
     const holder = this as { timing: Raft['timing'] }

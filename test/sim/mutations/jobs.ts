@@ -1,22 +1,19 @@
 /** Two workers have one job, or two jobs one number. */
 import { Reservations } from '../../../src/actors/jobs/reservations.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Shape } from '../swarm.ts'
 import { type Mutation, override } from './mutation.ts'
-
-const hasJobs = ({ jobs }: Shape): boolean => jobs !== undefined
 
 export const endReservationsEarly: Mutation = {
   name: 'end-reservations-early',
   bug: 'the time that a worker has for a job ends a second too early',
-  shows: hasJobs,
+  scenario: 'jobs',
   plant: () => override(Reservations.prototype, 'set', truth => function (this: Reservations, row, id, token, deadlineMs) { truth.call(this, row, id, token, deadlineMs - 1000) })
 }
 
 export const forgetNumbers: Mutation = {
   name: 'forget-numbers',
   bug: 'followers do not note which numbers jobs have got, and give them again when they lead',
-  shows: shape => hasJobs(shape) && !shape.apart,
+  scenario: 'jobs',
   plant: () => override(PartitionState.prototype, 'put', truth => function (this: PartitionState, batch, offset) {
     const { highestJob } = this
     truth.call(this, batch, offset)

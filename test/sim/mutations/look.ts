@@ -1,25 +1,61 @@
-/** What a seed says of a planted bug: whole brokers run it, or the walk that the bug names. */
+/** Looks for a planted bug with the walk or the scenario that it names. */
 import { runSeed } from '../run-seed.ts'
+import { scenarios } from '../scenarios/all.ts'
 import { walks } from '../walks/all.ts'
-import { shapeOf } from '../swarm.ts'
-import { Violation, World } from '../world.ts'
+import { Violation } from '../world.ts'
 import type { Mutation } from './mutation.ts'
 
-/** Seeds from `first` on in whose worlds the bug can show. */
-export function * seedsFor ({ walk, shows = () => true }: Mutation, first: number): Generator<number> {
-  for (let seed = first; ; seed++) if (walk !== undefined || shows(shapeOf(new World(seed)))) yield seed
+/**
+ * How many seeds are tried. A scenario should find its bugs with a third of its seeds or more, and a walk with one in
+ * fifty: then they miss one by chance less than once in a million times.
+ */
+export function seedsMaxOf (mutation: Mutation): number {
+  return 'walk' in mutation ? 1000 : 40
 }
 
-/** @returns the invariant that speaks up, or the walk that does; undefined: nothing does */
-export async function look (seed: number, mutation: Mutation, isPlanted: boolean): Promise<string | undefined> {
-  if (mutation.walk === undefined) {
-    const { error } = await runSeed(seed, isPlanted ? { mutation } : {})
-    return error === undefined ? undefined : error instanceof Violation ? error.invariant : 'NoUncaughtError'
+export function finderOf (mutation: Mutation): string {
+  return 'walk' in mutation ? `walk ${mutation.walk}` : `scenario ${mutation.scenario}`
+}
+
+/**
+ * Runs one seed with the bug and, if that fails, without it.
+ * @returns the invariant or the walk that reports the bug, or undefined if the seed does not find it
+ * @throws Error  the seed fails without the bug too, or the planted code no longer fits the product
+ */
+export async function look (seed: number, mutation: Mutation): Promise<string | undefined> {
+  const takeOut = mutation.plant()
+  const found = await run(seed, mutation).finally(takeOut)
+  // A script that stalls is no verdict of an invariant.
+  if (found === undefined || found.by === 'ScriptPlayed') return undefined
+  const where = `${finderOf(mutation)}, seed ${seed}`
+  if (/\b(Type|Reference)Error\b/.test(found.text)) throw new Error(`${mutation.name} is broken in ${where}: ${found.text}`)
+  if (!sound.has(where)) {
+    const without = await run(seed, mutation)
+    if (without !== undefined) throw new Error(`${where} fails without a planted bug: ${without.by}: ${without.text}`)
+    sound.add(where)
   }
-  const uproot = isPlanted ? mutation.plant() : () => {}
-  try {
-    return await walks[mutation.walk](seed) === undefined ? undefined : `${mutation.walk}-walk`
-  } finally {
-    uproot()
+  return found.by
+}
+
+/** Runs that are known to pass without a bug. Most bugs share theirs with others. */
+const sound = new Set<string>()
+
+async function run (seed: number, mutation: Mutation): Promise<{ by: string, text: string } | undefined> {
+  if ('walk' in mutation) {
+    const text = await walks[mutation.walk](seed)
+    return text === undefined ? undefined : { by: `${mutation.walk}-walk`, text }
   }
+  const { error } = await runSeed(seed, { scenario: scenarios[mutation.scenario] })
+  if (error === undefined) return undefined
+  if (error instanceof Violation) return { by: error.invariant, text: error.message }
+  return { by: 'NoUncaughtError', text: (error as Error).stack ?? String(error) }
+}
+
+/** Tries seeds from `first` on. @returns the first one that finds the bug, or undefined if none does */
+export async function search (first: number, mutation: Mutation): Promise<{ seed: number, by: string } | undefined> {
+  for (let seed = first; seed < first + seedsMaxOf(mutation); seed++) {
+    const by = await look(seed, mutation)
+    if (by !== undefined) return { seed, by }
+  }
+  return undefined
 }

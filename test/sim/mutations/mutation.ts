@@ -1,22 +1,22 @@
 /** A planted bug: wraps a method of the product while it is planted, and puts the true one back. */
-import type { Shape } from '../swarm.ts'
+import type { ScenarioName } from '../scenarios/all.ts'
 import type { WalkName } from '../walks/all.ts'
 
-export interface Mutation {
+export type Mutation = {
   readonly name: string
   /** In words, what is wrong then. */
   readonly bug: string
-  /** The walk that finds it; left out: whole brokers do. */
-  readonly walk?: WalkName
-  /** Worlds of whole brokers in which it can show; left out: all. */
-  readonly shows?: (shape: Shape) => boolean
   /** @returns how to take it out again */
   plant (): () => void
-}
+} & Finder
+
+/** What finds the bug: a walk of one component, or a scenario of whole brokers. */
+type Finder = { readonly walk: WalkName } | { readonly scenario: ScenarioName }
 
 /** Replaces one method, given the true one. */
 export function override<T extends object, K extends keyof T> (prototype: T, name: K, make: (truth: T[K]) => T[K]): () => void {
   const truth = prototype[name]
+  if (truth === undefined) throw new Error(`there is no method ${String(name)} to plant a bug in`)
   prototype[name] = make(truth)
   return () => { prototype[name] = truth }
 }
@@ -26,9 +26,4 @@ export function overrideGetter<T extends object, K extends keyof T> (prototype: 
   const truth = Object.getOwnPropertyDescriptor(prototype, name)!
   Object.defineProperty(prototype, name, { ...truth, get: make(truth.get!) })
   return () => { Object.defineProperty(prototype, name, truth) }
-}
-
-/** Replicas are moved all the time, and there is somewhere to move them to. */
-export function movesOften ({ changePauseMs, brokers, apart }: Shape): boolean {
-  return !apart && changePauseMs <= 2000 && brokers > 3
 }

@@ -6,17 +6,12 @@ import { Pending } from '../../../src/actors/pending/pending.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { Log } from '../../../src/log/log.ts'
 import { TimingWheel } from '../../../src/runtime/timing-wheel.ts'
-import type { Shape } from '../swarm.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
-
-export const hasDelays = ({ delays }: Shape): boolean => delays !== undefined
-/** Leaders change, and others take over. */
-export const hasDelaysInClusters = ({ delays, apart, replicas }: Shape): boolean => delays !== undefined && !apart && replicas > 1
 
 export const deliverBeforeFold: Mutation = {
   name: 'deliver-before-fold',
   bug: 'a new leader delivers messages before it has taken in all of its log',
-  shows: hasDelaysInClusters,
+  scenario: 'slow-replay',
   plant: () => {
     // While it looks where its lead begins, the log seems to be empty.
     let isLooking = false
@@ -39,15 +34,14 @@ export const deliverBeforeFold: Mutation = {
 export const deliverForOldLead: Mutation = {
   name: 'deliver-for-old-lead',
   bug: 'a delivery whose messages were read in an earlier lead goes on in the next one',
-  // Many reads are under way when a lead is lost.
-  shows: shape => hasDelaysInClusters(shape) && shape.delays!.bodiesMs >= 100,
+  scenario: 'slow-deliveries',
   plant: () => override(Deliveries.prototype, 'stop', () => () => {})
 }
 
 export const pickWithoutMark: Mutation = {
   name: 'pick-without-mark',
   bug: 'a message that is being delivered is busy from the append on, not from the moment at which it is picked',
-  shows: hasDelays,
+  scenario: 'slow-deliveries',
   plant: () => {
     let picked: Array<() => void> | undefined
     const takeOut = [
@@ -78,7 +72,7 @@ const tickMs = 10
 export const deliverByTicks: Mutation = {
   name: 'deliver-by-ticks',
   bug: 'whether a message is due is looked at in ticks of 10 ms',
-  shows: hasDelays,
+  scenario: 'deliveries',
   plant: () => {
     const takeOut = [
       override(TimingWheel.prototype, 'insert', truth => function (this: TimingWheel, owner, row, due) { return truth.call(this, owner, row, due - due % tickMs) }),

@@ -8,13 +8,11 @@ import { ControlType } from '../../../src/record/control-types.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
-import { hasDelays, hasDelaysInClusters } from './pending-deliveries.ts'
 
 export const ignoreCarried: Mutation = {
   name: 'ignore-carried',
   bug: 'a message that was written again is passed over where its first place is not in the log any more',
-  // Replicas begin with logs that have lost their first files.
-  shows: shape => hasDelaysInClusters(shape) && shape.changePauseMs < Infinity,
+  scenario: 'short-retention',
   plant: () => override(Rows.prototype, 'set', truth => function (this: Rows, id, columns, place) {
     const isPassedOver = columns instanceof EntryCursor && columns.type === ControlType.carried && this.find(id) === -1
     return isPassedOver ? 0 : truth.call(this, id, columns, place)
@@ -24,28 +22,28 @@ export const ignoreCarried: Mutation = {
 export const removeBodies: Mutation = {
   name: 'remove-bodies',
   bug: 'files with pending messages are removed when readers need them no more',
-  shows: hasDelays,
+  scenario: 'deliveries',
   plant: () => overrideGetter(PartitionState.prototype, 'keptFrom', () => () => Infinity)
 }
 
 export const splitJoined: Mutation = {
   name: 'split-joined',
   bug: 'a file of rows begins between a joined entry and the batch that it belongs to',
-  shows: hasDelays,
+  scenario: 'deliveries',
   plant: () => overrideGetter(PendingStore.prototype, 'settledEnd', () => function (this: PendingStore) { return this.end })
 }
 
 export const forgetPutSequences: Mutation = {
   name: 'forget-put-sequences',
   bug: 'followers do not note the sequence of a batch in which all messages are delayed',
-  shows: hasDelays,
+  scenario: 'deliveries',
   plant: () => override(PartitionState.prototype, 'put', () => function (this: PartitionState, _batch, offset) { this.pendingFrom ??= offset as Offset })
 }
 
 export const leaveOutFiller: Mutation = {
   name: 'leave-out-filler',
   bug: 'a reader gets nothing where only hidden batches are left',
-  shows: hasDelays,
+  scenario: 'deliveries',
   plant: () => override(SegmentReader.prototype, 'read', truth => function (this: SegmentReader, directory, plan, bytesMax, minOneBatch, done) {
     truth.call(this, directory, plan, bytesMax, minOneBatch, (error, lease, position) => {
       const isFiller = lease !== undefined && hiddenTypeOf(lease.bytes, 0) === ControlType.filler

@@ -3,13 +3,11 @@ import type { MetadataRead } from '../../../src/actors/controller/messages.ts'
 import { ErrorCode } from '../../../src/base/error-code.ts'
 import { StateMachineHost } from '../../../src/replica/state-machine.ts'
 import { override, type Mutation } from './mutation.ts'
-import { hasGroups } from './tell-groups-early.ts'
 
 export const readUnconfirmedOffsets: Mutation = {
   name: 'read-unconfirmed-offsets',
   bug: 'a coordinator answers a fetch of offsets without asking a majority whether it still leads',
-  // With the check a deposed leader steps down about when the next one is elected.
-  shows: shape => hasGroups(shape) && shape.config.raftCheckQuorum === false,
+  scenario: 'stale-coordinators',
   plant: () => {
     const takeOut = [
       override(StateMachineHost.prototype, 'read', () => (current, out) => current(true, out)),

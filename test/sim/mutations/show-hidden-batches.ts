@@ -4,5 +4,6 @@ import { override, type Mutation } from './mutation.ts'
 export const showHiddenBatches: Mutation = {
   name: 'show-hidden-batches',
   bug: 'clients are given what only brokers read',
+  scenario: 'crashing-leaders',
   plant: () => override(ReadableLog.prototype, 'read', () => ReadableLog.prototype.readStored)
 }

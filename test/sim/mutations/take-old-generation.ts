@@ -1,11 +1,10 @@
 import { Group } from '../../../src/actors/groups/group.ts'
 import { override, type Mutation } from './mutation.ts'
-import { hasGroups } from './tell-groups-early.ts'
 
 export const takeOldGeneration: Mutation = {
   name: 'take-old-generation',
   bug: 'a member commits offsets for the partitions of an older generation',
-  shows: hasGroups,
+  scenario: 'rebalances',
   plant: () => override(Group.prototype, 'checkCommit', truth => function (this: Group, request, now) {
     return truth.call(this, { ...request, generation: request.generation < 0 ? -1 : this.generation }, now)
   })

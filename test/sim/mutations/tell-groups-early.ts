@@ -4,10 +4,7 @@ import type { GroupEntry } from '../../../src/actors/groups/group-entry.ts'
 import type { TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
 import { type Decided, LogEntries } from '../../../src/replica/log-entries.ts'
 import { StateMachineHost } from '../../../src/replica/state-machine.ts'
-import type { Shape } from '../swarm.ts'
 import { override, type Mutation } from './mutation.ts'
-
-export const hasGroups = ({ groups, apart }: Shape): boolean => groups !== undefined && !apart
 
 /** @param kind  of the entry that is decided */
 export function tellBeforeLog (kind: (GroupEntry | TransactionEntry)['kind']): () => void {
@@ -21,14 +18,14 @@ export function tellBeforeLog (kind: (GroupEntry | TransactionEntry)['kind']): (
 export const tellGenerationEarly: Mutation = {
   name: 'tell-generation-early',
   bug: 'members are told of a generation before it is in the log',
-  shows: hasGroups,
+  scenario: 'stale-coordinators',
   plant: () => tellBeforeLog('group')
 }
 
 export const acknowledgeCommitEarly: Mutation = {
   name: 'acknowledge-commit-early',
   bug: 'a commit of offsets is acknowledged before it is in the log',
-  shows: hasGroups,
+  scenario: 'changing-coordinators',
   plant: () => tellBeforeLog('offsets')
 }
 
@@ -40,7 +37,7 @@ interface Waiting {
 export const releaseByWatermark: Mutation = {
   name: 'release-by-watermark',
   bug: 'who waits at a deposed coordinator is told of success when the high watermark of the next one passes the offset',
-  shows: hasGroups,
+  scenario: 'changing-coordinators',
   plant: () => {
     const waiting = new WeakMap<object, Waiting[]>()
     const takeOut = [

@@ -11,32 +11,27 @@ import { AbortedRanges } from '../../../src/log/aborted-ranges.ts'
 import { ErrorCode } from '../../../src/base/error-code.ts'
 import { decode, encode } from '../../../src/base/msgpack.ts'
 import { isMarker } from '../../../src/record/transaction-marker.ts'
-import type { Shape } from '../swarm.ts'
 import { type Mutation, override } from './mutation.ts'
 import { tellBeforeLog } from './tell-groups-early.ts'
-
-const hasTransactions = ({ transactions }: Shape): boolean => transactions !== undefined
-const hasChain = ({ transactions }: Shape): boolean => transactions !== undefined && transactions.copiers > 1
-const hasReplicas = (shape: Shape): boolean => hasTransactions(shape) && shape.replicas > 1
 
 export const repeatMarkers: Mutation = {
   name: 'repeat-markers',
   bug: 'a partition does not know by its number a marker that comes again',
-  shows: hasReplicas,
+  scenario: 'transactions-without-partition',
   plant: () => override(ProducerState.prototype, 'endedOf', () => () => undefined)
 }
 
 export const keepCutMarkers: Mutation = {
   name: 'keep-cut-markers',
   bug: 'a marker that was cut off still ends its transaction',
-  shows: hasReplicas,
+  walk: 'transactions',
   plant: () => override(Transactions.prototype, 'truncate', () => () => {})
 }
 
 export const forgetEarlierAborted: Mutation = {
   name: 'forget-earlier-aborted',
   bug: 'a read that begins in the middle of an aborted transaction gives the rest of it',
-  shows: hasTransactions,
+  scenario: 'transactions-without-partition',
   plant: () => override(AbortedRanges.prototype, 'touching', truth => function (this: AbortedRanges, start, end, max) {
     const answer = truth.call(this, start, end, max)
     return { ...answer, ranges: answer.ranges.filter(({ first }) => first >= start) }
@@ -66,7 +61,7 @@ export const goOnWithoutMarkers: Mutation = {
 export const forgetMarkerNumbers: Mutation = {
   name: 'forget-marker-numbers',
   bug: 'a snapshot does not say which transactions of a producer have ended',
-  shows: hasTransactions,
+  scenario: 'transactions-without-partition',
   plant: () => override(ProducerState.prototype, 'snapshot', truth => function (this: ProducerState, below) {
     const [forgotten, ...rows] = decode<[number, ...unknown[][]]>(truth.call(this, below))
     return encode([forgotten, ...rows.map(row => row.slice(0, 5))])
@@ -76,7 +71,7 @@ export const forgetMarkerNumbers: Mutation = {
 export const followWithoutMarkers: Mutation = {
   name: 'follow-without-markers',
   bug: 'followers do not note the ends of transactions',
-  shows: hasReplicas,
+  scenario: 'transactions-without-partition',
   plant: () => override(PartitionState.prototype, 'apply', truth => function (this: PartitionState, batch) {
     if (!isMarker(batch, 0)) truth.call(this, batch)
   })
@@ -85,14 +80,14 @@ export const followWithoutMarkers: Mutation = {
 export const tellIdentityEarly: Mutation = {
   name: 'tell-identity-early',
   bug: 'a producer is told its identity before that is in the log',
-  shows: hasReplicas,
+  scenario: 'transactions-without-coordinator',
   plant: () => tellBeforeLog('producer')
 }
 
 export const leaveTransactionsOpen: Mutation = {
   name: 'leave-transactions-open',
   bug: 'a new coordinator does not go on with the ends of its predecessor',
-  shows: hasReplicas,
+  scenario: 'transactions-without-coordinator',
   plant: () => override(TransactionCoordinator.prototype, 'led', truth => function (this: TransactionCoordinator, out, now) {
     const restore = override(Endings.prototype, 'begin', () => () => {})
     truth.call(this, out, now)
@@ -103,7 +98,7 @@ export const leaveTransactionsOpen: Mutation = {
 export const trustOldYes: Mutation = {
   name: 'trust-old-yes',
   bug: 'a partition takes a coordinator\'s yes to a transaction that has ended meanwhile',
-  shows: hasTransactions,
+  walk: 'joins',
   plant: () => override(Joins.prototype, 'answered', truth => function (this: Joins, reply, out, now) {
     const restore = override(ProducerState.prototype, 'endedOf', () => () => undefined)
     const isTaken = truth.call(this, reply, out, now)
@@ -115,14 +110,14 @@ export const trustOldYes: Mutation = {
 export const fetchPendingOffsets: Mutation = {
   name: 'fetch-pending-offsets',
   bug: 'whoever asks for the offsets of a group does not wait for a transaction that has newer ones',
-  shows: hasChain,
+  scenario: 'chain',
   plant: () => override(PendingOffsets.prototype, 'hasPartition', () => () => false)
 }
 
 export const takeOffsetsOfOthers: Mutation = {
   name: 'take-offsets-of-others',
   bug: 'a transaction commits offsets for partitions that another member has now',
-  shows: hasChain,
+  scenario: 'chain',
   plant: () => override(Group.prototype, 'checkCommit', truth => function (this: Group, request, now, isPart) {
     return isPart === true ? ErrorCode.NONE : truth.call(this, request, now, isPart)
   })

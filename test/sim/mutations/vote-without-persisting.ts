@@ -4,5 +4,6 @@ import { override, type Mutation } from './mutation.ts'
 export const voteWithoutPersisting: Mutation = {
   name: 'vote-without-persisting',
   bug: 'terms and votes are called durable and are never written',
+  scenario: 'crashing-leaders',
   plant: () => override(HardStateStore.prototype, 'save', () => (_group, _state, saved) => queueMicrotask(() => saved(undefined)))
 }

@@ -3,6 +3,7 @@ import { walkAbortedFiles } from './aborted-files-walk.ts'
 import { walkCoordinator } from './coordinator-walk.ts'
 import { walkDeletions } from './deletions-walk.ts'
 import { walkGroup } from './group-walk.ts'
+import { walkJoins } from './joins-walk.ts'
 import { walkLog } from './log-walk.ts'
 import { walkProducers } from './producers-walk.ts'
 import { walkReplicas } from './replicas-walk.ts'
@@ -16,6 +17,7 @@ export const walks = {
   transactions: walkTransactions,
   aborted: walkAbortedFiles,
   coordinator: walkCoordinator,
+  joins: walkJoins,
   votes: walkVotes,
   group: walkGroup,
   replicas: walkReplicas,

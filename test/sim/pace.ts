@@ -1,0 +1,21 @@
+/** Sets the product's limits and intervals as a run's shape says. */
+import { groupsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
+import { featureRange } from '../../src/base/versions.ts'
+import { livenessPace } from '../../src/net/peers/liveness.ts'
+import { pacePending } from './pending-pace.ts'
+import type { Shape } from './swarm.ts'
+import { paceTransactions } from './transaction-pace.ts'
+import { adjust, undoAll } from './undo.ts'
+import type { World } from './world.ts'
+
+/** @returns a function that restores the product's values */
+export function pace (world: World, shape: Shape): () => void {
+  return undoAll(
+    adjust(featureRange, { max: shape.level }),
+    adjust(livenessPace, { beatMs: shape.pingMs }),
+    adjust(groupsTopic, { partitions: shape.internalPartitions }),
+    adjust(transactionsTopic, { partitions: shape.internalPartitions }),
+    pacePending(world, shape.delays ?? shape.jobs),
+    paceTransactions(shape.transactions)
+  )
+}

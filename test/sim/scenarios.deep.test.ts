@@ -1,0 +1,16 @@
+/** Every scenario plays to its end, with each of its faults, and violates nothing. */
+import t from 'tap'
+import { firstSeed } from '../seeds.ts'
+import { failureLines } from './report.ts'
+import { runSeed } from './run-seed.ts'
+import { scenarios } from './scenarios/all.ts'
+
+// A busy machine is no failure.
+t.setTimeout(600_000)
+
+for (const [name, scenario] of Object.entries(scenarios)) {
+  t.test(`${name}: ${scenario.story}`, async t => {
+    const { error } = await runSeed(firstSeed, { scenario })
+    t.equal(error === undefined ? undefined : failureLines(firstSeed, error, ` --scenario ${name}`).join('\n'), undefined)
+  })
+}

@@ -1,0 +1,157 @@
+/** Plays the script of a scenario. A step that cannot happen ends the run with a violation of `ScriptPlayed`. */
+import { ErrorCode } from '../../../src/base/error-code.ts'
+import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
+import type { SimClient } from '../clients/sim-client.ts'
+import type { Battlefield } from '../faults/fault-kind.ts'
+import type { GroupView } from '../group-view.ts'
+import { faultKindOf, type Nemesis } from '../nemesis.ts'
+import type { SimBroker } from '../sim-broker.ts'
+import type { FaultStep, MoveStep, Role, Step } from './scenario.ts'
+
+export interface PlayerOptions {
+  readonly field: Battlefield
+  readonly nemesis: Nemesis
+  /** Its topic is the subject's. */
+  readonly client: SimClient
+  /** Returns the subject's Raft group, or undefined while the client does not know the topic. */
+  readonly subject: () => GroupView | undefined
+}
+
+/** The longest wait for anything that a step needs. */
+const stepMsMax = 90_000
+/** Each step begins up to this much later, so that seeds differ in what is in flight. */
+const jitterMs = 50
+const retryMs = 100
+const moveTimeoutMs = 2000
+const fixedRoles: readonly Role[] = ['first', 'second', 'third']
+const spareRoles: readonly Role[] = ['spare', 'other spare']
+
+export class Player {
+  readonly #options: PlayerOptions
+  readonly #field: Battlefield
+  readonly #cast = new Map<Role, SimBroker | undefined>()
+  #group!: GroupView
+
+  constructor (options: PlayerOptions) {
+    this.#options = options
+    this.#field = options.field
+  }
+
+  /** @throws Violation */
+  play (script: readonly Step[]): void {
+    this.#findSubject()
+    const leader = this.#brokerOf('leader')
+    const others = this.#field.brokers.filter(broker => broker !== leader)
+    const voters = [leader, ...others.filter(({ number }) => this.#voters.includes(number))]
+    const spares = others.filter(broker => !voters.includes(broker))
+    for (const [index, role] of fixedRoles.entries()) this.#cast.set(role, voters[index])
+    for (const [index, role] of spareRoles.entries()) this.#cast.set(role, spares[index])
+    this.#playAll(script)
+  }
+
+  #findSubject (): void {
+    const { client, subject } = this.#options
+    const look = (): void => { if (subject() === undefined) client.refresh(look) }
+    look()
+    this.#until('the subject exists', () => subject() !== undefined)
+    this.#group = subject()!
+    // The first leader may hand over to the preferred one, and clients introduce themselves.
+    this.#wait(1000)
+  }
+
+  #playAll (steps: readonly Step[]): void {
+    for (const step of steps) {
+      this.#wait(jitterMs * this.#field.chance.next())
+      if ('fault' in step) this.#strike(step)
+      else if ('moveTo' in step) this.#move(step)
+      else if ('waitMs' in step) this.#wait(step.waitMs)
+      else {
+        const { number } = this.#brokerOf(step.on)
+        this.#until(`broker ${number} notes ${step.awaitNote}`, () => this.#field.world.noted(step.awaitNote, number) > 0)
+      }
+    }
+  }
+
+  #strike ({ fault, on, to, strength = 1, forMs = 0, meanwhile = [] }: FaultStep): void {
+    const { world } = this.#field
+    const kind = faultKindOf(fault)
+    const { evidence = fault } = kind
+    const broker = this.#brokerOf(on)
+    this.#until(`broker ${broker.number} runs before ${fault}`, () => broker.accept !== undefined)
+    const peer = to === undefined ? undefined : this.#brokerOf(to).number
+    const field = { ...this.#field, peer, partition: this.#group.name }
+    const before = world.noted(evidence, broker.number)
+    const endMs = world.nowMs + forMs
+    const end = this.#inEvent('fault', () => this.#options.nemesis.strike(field, kind, broker, strength))
+    this.#playAll(meanwhile)
+    this.#wait(endMs - world.nowMs)
+    this.#until(`${fault} has an effect on broker ${broker.number}`, () => world.noted(evidence, broker.number) > before)
+    this.#inEvent('fault-over', end)
+  }
+
+  #move ({ moveTo, waits = true }: MoveStep): void {
+    const { client } = this.#options
+    const replicas = moveTo.map(role => this.#brokerOf(role).number)
+    const request = { timeoutMs: moveTimeoutMs, topics: [{ name: client.topic, partitions: [{ index: 0, replicas }] }] }
+    let isAccepted = false
+    const ask = (): void => client.call(client.anyServer(), alterPartitionReassignments, 1, request, response => {
+      isAccepted = response?.errorCode === ErrorCode.NONE && response.topics[0]?.partitions[0]?.errorCode === ErrorCode.NONE
+      if (!isAccepted) client.later(retryMs, ask)
+    })
+    ask()
+    this.#until(`the move to ${replicas.join(' ')} is accepted`, () => isAccepted)
+    if (!waits) return
+    this.#until(`the voters are ${replicas.join(' ')}`, () => {
+      const { voters, outgoing } = this.#group.newestConfiguration()!.configuration
+      return outgoing.length === 0 && voters.length === replicas.length && voters.every(voter => replicas.includes(voter))
+    })
+  }
+
+  /** In a cluster, a broker's number is that of its member. */
+  get #voters (): readonly number[] {
+    return this.#group.newestConfiguration()?.configuration.voters ?? []
+  }
+
+  /** The leader of the newest term, if it still runs and has committed an entry of its own. */
+  get #leader (): SimBroker | undefined {
+    const { leaders, replicas, committed } = this.#group
+    const term = Math.max(...leaders.keys())
+    const broker = this.#field.brokers.find(({ number }) => number === leaders.get(term))
+    const replica = broker === undefined ? undefined : replicas.get(broker.number)
+    const leads = replica?.role === 'leader' && broker!.accept !== undefined && committed.at(-1)?.term === term
+    return leads ? broker : undefined
+  }
+
+  #brokerOf (role: Role): SimBroker {
+    const { brokers } = this.#field
+    if (role === 'leader' || role === 'follower') this.#until('the subject has a leader', () => this.#leader !== undefined)
+    const broker = role === 'leader'
+      ? this.#leader
+      : role === 'follower'
+        ? brokers.find(broker => broker !== this.#leader && this.#voters.includes(broker.number))
+        : this.#cast.get(role)
+    if (broker === undefined) throw new Error(`no broker has the role "${role}"`)
+    return broker
+  }
+
+  /** Faults act within an event, so that the promises which they start are settled. */
+  #inEvent<T> (name: string, work: () => T): T {
+    const results: T[] = []
+    this.#field.world.plan(0, name, undefined, () => { results.push(work()) })
+    this.#until(name, () => results.length > 0)
+    return results[0]!
+  }
+
+  #wait (ms: number): void {
+    const { world } = this.#field
+    if (ms > 0) world.run(world.nowMs + ms)
+  }
+
+  #until (what: string, holds: () => boolean): void {
+    const { world } = this.#field
+    if (!holds()) world.run(world.nowMs + stepMsMax, holds)
+    if (holds()) return
+    world.violate('ScriptPlayed', `the script waited ${stepMsMax} ms in vain until ${what}`)
+    world.run(world.nowMs)
+  }
+}
