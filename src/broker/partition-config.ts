@@ -1,6 +1,6 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
 import type { BrokerConfig } from '../base/config.ts'
-import { isInternal } from '../base/internal-topics.ts'
+import { heldBy, isInternal, jobsTopic } from '../base/internal-topics.ts'
 import { dedupMessagesMax, topicSetting } from '../base/topic-config.ts'
 import type { PartitionConfig } from '../actors/partition/messages.ts'
 import type { LogConfig } from '../log/log.ts'
@@ -9,6 +9,8 @@ type TopicConfig = Readonly<Record<string, string>>
 
 /** The same minimum as for `log.index_interval_bytes`. */
 const indexIntervalBytesMin = 64
+/** Only closed segments are removed, and the free space that jobs need is twice a segment. */
+const jobsSegmentBytesMax = 32 << 20
 
 /**
  * Returns the topic's number, or else the broker's. Values above 2^53, which Kafka uses for "never", become the largest safe integer.
@@ -23,9 +25,10 @@ function number (config: BrokerConfig, topic: TopicConfig, name: string): number
 /** @param topic  the topic's own settings, which go before the broker's */
 export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
   const keepsAll = topic['cleanup.policy'] === ''
+  const holdsJobs = heldBy({ config: topic }) === jobsTopic.holds
   return {
     ...flushing(config, topic),
-    segmentBytesMax: number(config, topic, 'segment.bytes'),
+    segmentBytesMax: Math.min(number(config, topic, 'segment.bytes'), holdsJobs ? jobsSegmentBytesMax : Infinity),
     segmentMs: number(config, topic, 'segment.ms'),
     indexIntervalBytes: Math.max(indexIntervalBytesMin, number(config, topic, 'index.interval.bytes')),
     retentionMs: keepsAll ? -1 : number(config, topic, 'retention.ms'),

@@ -414,6 +414,8 @@ export class LogFiles {
   async remove (segments: readonly Segment[]): Promise<void> {
     await this.#retiring
     await removeSegments(this.#disk, this.directory, segments)
+    // A start cannot use them: the entries that followed them are gone.
+    await this.#rows.removeBelow(this.segments[0]!.base)
   }
 
   freeBytes (): Promise<number> {

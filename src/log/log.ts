@@ -253,7 +253,7 @@ export class Log extends ReadableLog implements Effect {
       case 'sync-first':
         return error === undefined ? 'durable' : this.#cut('sync-failed', out)
       case 'sync':
-        return error === undefined ? 'none' : this.#cut('sync-failed', out)
+        return error === undefined || this.#files.flush === 'os' ? 'none' : this.#cut('sync-failed', out)
       case 'clear':
       case 'repair':
         if (error !== undefined) return this.#break()
@@ -391,16 +391,16 @@ export class Log extends ReadableLog implements Effect {
 
   /**
    * Runs what depends on time: the sync of `interval`, the look whether a full disk has room again, and what could not be done
-   * before. Call it every 100 ms or so.
+   * before. Call it every 100 ms or so. With `mustSync` it syncs in the background, also under `os`.
    */
-  maintain (nowMs: number, out: EffectSink): void {
+  maintain (nowMs: number, out: EffectSink, mustSync = false): void {
     if (this.#refusal === 'broken') return
     const files = this.#files
     this.#start.retry(this.#canSave, out)
     if (files.leavingAlways && this.#canSave && !this.#jobs.has('relax')) this.#startJob('relax', out, () => files.relax())
-    if (this.#refusal === 'full') {
-      if (this.#busy === 'no' && !this.#jobs.has('probe-space')) this.#startJob('probe-space', out, () => files.freeBytes())
-    } else if (files.flush === 'interval' && this.#canSave && !files.isSynced && nowMs - this.#lastSyncMs >= this.#config.flushIntervalMs && !this.#jobs.has('sync')) {
+    const isTime = files.flush === 'interval' && nowMs - this.#lastSyncMs >= this.#config.flushIntervalMs
+    if (this.#refusal === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) this.#startJob('probe-space', out, () => files.freeBytes())
+    if (((isTime && this.#refusal !== 'full') || (mustSync && files.flush !== 'always')) && this.#canSave && !files.isSynced && !this.#jobs.has('sync')) {
       this.#lastSyncMs = nowMs
       this.#startJob('sync', out, () => files.sync())
     }

@@ -55,6 +55,11 @@ export class StateSnapshots {
     while (this.#offsets.length > keptMax) await this.#disk.remove(this.#path(this.#offsets.shift()!))
   }
 
+  /** Removes the snapshots of offsets below `start`. */
+  async removeBelow (start: Offset): Promise<void> {
+    while ((this.#offsets[0] ?? Infinity) < start) await this.#disk.remove(this.#path(this.#offsets.shift()!))
+  }
+
   /** The log now ends at `end`: snapshots behind it are of a history that is gone. Durable, because the log may grow past them again. */
   async truncate (end: Offset): Promise<void> {
     const gone = this.#offsets.filter(offset => offset > end)

@@ -7,8 +7,7 @@ export class DueQueue {
   readonly #heap: Due[] = []
 
   get count (): number { return this.#heap.length }
-  /** Infinity: there is none. */
-  get nextDue (): number { return this.#heap[0]?.due ?? Infinity }
+  get first (): Due | undefined { return this.#heap[0] }
 
   clear (): void {
     this.#heap.length = 0

@@ -178,6 +178,13 @@ export class EntryWriter {
     this.#entriesEnd = this.#count = 0
   }
 
+  /** Gives back all memory, unless entries are waiting in it. */
+  shrink (): void {
+    if (this.#count > 0) return
+    this.bytes = this.#entries = nothing
+    this.#view = this.#entriesView = nowhere
+  }
+
   #begin (bytes: number): void {
     this.#count++
     if (this.#entriesEnd + bytes <= this.#entries.length) return

@@ -96,9 +96,12 @@ export class Rows {
   countIn (state: number): number { return this.#counts[state]! }
   bodyBytes (row: number): number { return this.#sizes[row]! }
   rare (row: number): Readonly<Rare> { return this.jobs?.get(row) ?? this.#rare.get(row) ?? plain }
+  columns (row: number): Columns { return { ...this.rare(row), due: this.due(row), state: this.state(row) } }
+  /** The first offset of the file with its body. */
+  segment (row: number): number { return this.#bodyFiles[this.#files[row]!]!.segment }
 
   place (row: number): BodyPlace {
-    return { segment: this.#bodyFiles[this.#files[row]!]!.segment, position: this.#positions[row]!, bytes: this.#sizes[row]! }
+    return { segment: this.segment(row), position: this.#positions[row]!, bytes: this.#sizes[row]! }
   }
 
   /** The first offset of the oldest file that a living row needs; Infinity: no file is needed. */
@@ -108,8 +111,8 @@ export class Rows {
     return oldest
   }
 
-  /** Whether a body stands in the file of the segment that begins there. */
-  isIn (segment: number): boolean { return this.#fileOf.has(segment) }
+  /** The living bodies in the file of the segment that begins there; undefined: there is none. */
+  usageOf (segment: number): Readonly<BodyFile> | undefined { return this.#bodyFiles[this.#fileOf.get(segment) ?? -1] }
 
   /** Of all bodies in files that begin before `offset`. */
   bytesBefore (offset: number): number {

@@ -142,17 +142,22 @@ export class TimingWheel {
    *
    * @param now  whole milliseconds. It may jump ahead or back; after a jump back all entries get new slots, also in pieces
    * @param max  how many entries it may hand out or move; from 1
+   * @returns false: it stopped at `max`, and entries that are due may be left
    */
-  advance (now: number, visit: Visit, max: number): void {
+  advance (now: number, visit: Visit, max: number): boolean {
     assert(Number.isSafeInteger(now), 'times are whole milliseconds')
     if (now < this.#position) this.#goBack(now)
     this.#now = now
     let left = this.#moveFrom(loose, max)
     while (left > 0) {
       const slot = this.#nextSlot(now)
-      if (slot === undefined) return this.#moveAhead(now, left)
+      if (slot === undefined) {
+        this.#moveAhead(now, left)
+        return true
+      }
       left = slot < ringSlots ? this.#visitFrom(slot, visit, left) : this.#moveFrom(slot, left)
     }
+    return false
   }
 
   /**

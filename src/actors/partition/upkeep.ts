@@ -6,6 +6,7 @@
  *  something was appended -> upkeep, each second until one round after the last append
  *  every 30 s             -> retention-check
  * ```
+ * Files that were kept for pending messages go in the rounds of upkeep, so that they cannot pile up between two checks.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -117,7 +118,7 @@ export class Upkeep {
     }
     if (this.#isSet) return
     const isWaiting = log.needsUpkeep || this.#deletions.isWaiting || this.#canSaveSnapshot || this.#isDeletedUnsaved
-    if (this.#written || isWaiting) this.#set(out)
+    if (this.#written || isWaiting || this.#pending.needsUpkeep) this.#set(out)
   }
 
   /** An idle partition has no timer for this: the first append after a pause sets it, and it ends one round after the last. */
@@ -131,8 +132,12 @@ export class Upkeep {
     const { log } = this.#replica
     this.#isSet = false
     this.#noteSaved()
-    log.maintain(now, out)
     const due = now - this.#checkpointedAt >= upkeepMs
+    if (due && this.#pending.needsUpkeep) {
+      if (this.#pending.needsPromptRetention) this.#removeFiles(this.#options.wallMs(now), out)
+      else this.#pending.releaseFiles(out)
+    }
+    log.maintain(now, out, this.#pending.needsSync)
     if (due) {
       this.#checkpointedAt = now
       if (this.#isDeletedUnsaved && this.#snapshot === undefined) this.#takeSnapshot()
@@ -198,14 +203,23 @@ export class Upkeep {
     const { log } = this.#replica
     state.transactions?.forgetBefore(log.logStartOffset)
     this.#fileAborted(out)
+    this.#pending.lookForRoom(out, now)
+    this.#pending.shrink(out)
+    const isCovered = this.#removeFiles(wallMs, out)
+    this.watchLog(out)
+    return isCovered
+  }
+
+  /** @returns false if a file waits for a snapshot */
+  #removeFiles (wallMs: number, out: Outbox): boolean {
+    const { log } = this.#replica
     this.#pending.releaseFiles(out)
     const neededFrom = this.#replica.state.neededFrom(log.snapshotOffset)
     this.#noteSaved()
-    log.applyRetention(wallMs, out, state.savedEnd, this.#pending.hiddenBytes)
+    log.applyRetention(wallMs, out, this.#options.state.savedEnd, this.#pending.hiddenBytes)
     const [first, second = first] = log.readableSegments
     const isCovered = neededFrom === Infinity && second!.base <= log.snapshotOffset
     if (!isCovered && this.#snapshot === undefined) this.#takeSnapshot()
-    this.watchLog(out)
     return isCovered
   }
 }

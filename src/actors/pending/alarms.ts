@@ -63,9 +63,14 @@ export class Alarms {
     this.#stale++
   }
 
-  /** The wheel says that these are due. */
-  rang (items: readonly number[], nowMs: number): void {
+  /**
+   * The wheel says that these are due.
+   * @returns false: these and all earlier ones date from before {@link begin}; the wheel will name the due ones again
+   */
+  rang (items: readonly number[], nowMs: number): boolean {
+    const hasLooked = this.#until !== -Infinity
     if (items.includes(look)) this.#look(nowMs)
+    return hasLooked
   }
 
   /** Tells the wheel what was gathered. */
@@ -117,18 +122,14 @@ export class Alarms {
     const told = this.#until
     // The clock may have been put back.
     const until = this.#until = Math.max(told, nowMs + aheadMs)
-    const overdue: number[] = []
     let isMore = false
     for (let row = 0; row < rows.end; row++) {
       const due = rows.due(row)
       const state = rows.state(row)
       if (due <= told || state === 0 || state === RowState.inDoubt || state === RowState.open) continue
-      if (due <= nowMs) overdue.push(row)
-      else if (due <= until) this.#add(row, due)
+      if (due <= until) this.#add(row, due)
       else isMore = true
     }
-    // The wheel hands out what is late in the order in which it was told.
-    for (const row of inOrder(overdue, rows)) this.#add(row, rows.due(row))
     if (isMore) this.#lookAgain()
   }
 
@@ -136,22 +137,4 @@ export class Alarms {
   #lookAgain (): void {
     this.#lookAt(Math.max(0, this.#until - aheadMs / 2))
   }
-}
-
-/** Numbers of rows are smaller. */
-const rowsMax = 2 ** 24
-/** Of time. With the number of a row behind it, the last one is still a whole number that a float holds exactly. */
-const stepMax = 2 ** 29 - 1
-
-/** Returns rows by time and number: exactly, if their times are within six days. Numbers are sorted ten times as fast as with a function that compares rows. */
-function inOrder (overdue: readonly number[], rows: Rows): number[] {
-  let first = Infinity
-  let last = 0
-  for (const row of overdue) {
-    first = Math.min(first, rows.due(row))
-    last = Math.max(last, rows.due(row))
-  }
-  const stepMs = Math.max(1, (last - first) / stepMax)
-  const keys = Float64Array.from(overdue, row => Math.floor((rows.due(row) - first) / stepMs) * rowsMax + row).sort()
-  return Array.from(keys, key => key % rowsMax)
 }

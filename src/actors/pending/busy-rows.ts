@@ -2,6 +2,7 @@
  * Rows with an entry under way: picked for delivery, or to be cancelled or changed. Nobody else picks them; who wants one waits here, and is
  * told what became of it. Only the leader has such rows, and forgets them with the lead.
  */
+import { assert } from '../../base/assert.ts'
 import { NumberMap } from '../../base/number-map.ts'
 import type { PendingStatus } from '../../base/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -18,7 +19,9 @@ export class BusyRows {
 
   has (row: number): boolean { return this.#rows.get(row) !== undefined }
 
+  /** The first entry that is folded frees the row, so a second one would free it while it is picked again. */
   add (row: number): void {
+    assert(!this.has(row), 'a row has one entry in flight at most')
     this.#rows.set(row, nobody)
   }
 

@@ -1,13 +1,13 @@
 /**
  * Gives the disk back what dead messages take, as leader: files that readers get nothing of any more are kept for the few pending messages in
- * them. When those are a small part of such files, the messages of the oldest file are written again at the log's end, and it goes.
+ * them. When those are a small part of such files, they are written again at the log's end, and the files go.
  *
  * ```
  *  kept files  [ m . . . . . ] [ . . m . . m ] [ . m . . . . ] | what readers see            m: pending; the rest is dead
- *                 |                                                          carried [ m ]
- *                 +--------------------------------------------------------------^
+ *                 |                 |     |                                  carried [ m m m ]
+ *                 +-----------------+-----+--------------------------------------^
  * ```
- * For each byte that is carried at least one has died, so the log never grows by this alone.
+ * One round goes once through all rows and empties all the files that {@link planCarry} chose.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -18,91 +18,134 @@ import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
+import { planCarry } from './carry-plan.ts'
 import type { PendingRetry } from './deliveries.ts'
 import type { PendingReads } from './reads.ts'
+import type { Room } from './room.ts'
 import { readBodies, type RowBodies } from './row-bodies.ts'
+import type { TurnShare } from './turn-share.ts'
+import { WriteWindow } from './write-window.ts'
 
-/** Dead bytes that may stay in kept files, besides as many as there are living ones: so much, and no more than this many segments hold. */
-const deadBytesMax = 256 << 20
-const deadSegmentsMax = 4
 const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
+/** Each of them is open while the batch is read. */
+const batchFilesMax = 32
 /** Numbers of rows that are looked at in one step. */
 const stepRows = 65_536
-const pauseMs = 10
+const pauseMs = 1
+/** While memory or the measurement of the disk allows no more. */
+const waitMs = 5
 const retryMs = 1000
+/** What the entry of a message or job with short names takes. */
+const usualEntryBytes = 56
 
-export interface PendingCarryRead extends Message { readonly kind: 'pending-carry-read', readonly carried: RowBodies }
-export interface PendingCarryStep extends Message { readonly kind: 'pending-carry-step', readonly segment: number }
+interface Round {
+  /** Exclusive: the messages of all files below it are carried. */
+  readonly end: number
+  /** The first number of a row that was not looked at. */
+  next: number
+}
+interface Batch extends RowBodies { readonly bytes: number }
+
+export interface PendingCarryRead extends Message { readonly kind: 'pending-carry-read', readonly carried: Batch }
+export interface PendingCarryStep extends Message { readonly kind: 'pending-carry-step', readonly round: Round }
 export type CarryMessage = PendingCarryRead | PendingCarryStep
 
+export interface CarryOptions {
+  readonly replica: PendingReplica
+  readonly reads: PendingReads
+  readonly share: TurnShare
+  readonly holdsJobs?: boolean
+}
+
 export class Carry {
+  readonly window: WriteWindow
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
   readonly #busy: BusyRows
+  readonly #room: Room
   readonly #entries: EntryWriter
-  /** Whose messages are being carried; -1: none's. */
-  #segment = -1
-  /** The first number of a row that was not looked at. */
-  #next = 0
-  #reading: RowBodies | undefined
+  #round: Round | undefined
+  #reading: Batch | undefined
+  /** Exclusive: the last batch counts when the store is there. */
+  #appendedEnd = 0
+  /** The first file of the last round. */
+  #oldest = -1
+  /** The largest average of a batch so far. If long own ids counted as dead bytes, they would be carried for ever. */
+  #entryBytes = usualEntryBytes
 
-  constructor (replica: PendingReplica, reads: PendingReads, busy: BusyRows, holdsJobs = false) {
+  constructor ({ replica, reads, share, holdsJobs }: CarryOptions, busy: BusyRows, room: Room) {
+    this.window = new WriteWindow(replica.log, share)
     this.#entries = new EntryWriter(holdsJobs)
     this.#replica = replica
     this.#reads = reads
     this.#busy = busy
+    this.#room = room
   }
 
-  /** Begins if there is reason to. Call it now and then. */
+  get isRunning (): boolean { return this.#round !== undefined }
+
+  /** Begins a round if there is reason to. Call it now and then. */
   look (store: PendingStore, out: Outbox): void {
-    const { log } = this.#replica
-    const oldest = log.segments[0]!.base
-    if (this.#segment !== -1 || store.rows.oldestSegment !== oldest) return
-    let keptBytes = 0
-    for (const [index, { size }] of log.segments.entries()) {
-      if ((log.segments[index + 1]?.base ?? Infinity) > log.logStartOffset) break
-      keptBytes += size
-    }
-    const deadMax = Math.min(deadBytesMax, deadSegmentsMax * log.config.segmentBytesMax)
-    if (keptBytes <= 2 * store.rows.bytesBefore(log.logStartOffset) + deadMax) return
-    this.#segment = oldest
-    this.#next = 0
-    this.#step(store, out)
+    if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
+    const ends = planCarry(this.#replica.log, store.rows, this.#room, this.#entryBytes)
+    if (ends.length === 0) return
+    // While a busy, open or unreadable message holds the oldest file, emptying later ones frees nothing.
+    const { oldestSegment } = store.rows
+    this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
+    this.#oldest = oldestSegment
+    this.#step(this.#round, store, out)
   }
 
   received (message: CarryMessage, store: PendingStore, dateMs: number, out: Outbox): void {
     if (message.kind === 'pending-carry-step') {
-      if (message.segment === this.#segment && this.#reading === undefined) this.#step(store, out)
+      if (message.round === this.#round && this.#reading === undefined) this.#step(message.round, store, out)
     } else if (message.carried === this.#reading) this.#append(message.carried, store, dateMs, out)
   }
 
-  stop (): void {
-    this.#segment = -1
-    this.#reading = undefined
+  /** Gives back the buffer of an earlier round. */
+  shrink (): void {
+    this.#entries.shrink()
   }
 
-  /** Looks for the next messages of the file. Those with an entry under way, or in an open transaction, leave it by themselves, or are found at the next look. */
-  #step (store: PendingStore, out: Outbox): void {
-    const { rows: table } = store
-    const end = Math.min(table.end, this.#next + stepRows)
-    const rows: number[] = []
-    let bytes = 0
-    for (; this.#next < end && rows.length < batchRowsMax && bytes < batchBytesMax; this.#next++) {
-      const state = table.state(this.#next)
-      if (state === 0 || state === RowState.open || this.#busy.has(this.#next) || table.place(this.#next).segment !== this.#segment) continue
-      this.#busy.add(this.#next)
-      rows.push(this.#next)
-      bytes += table.bodyBytes(this.#next)
+  stop (): void {
+    this.#round = this.#reading = undefined
+    this.#appendedEnd = 0
+    this.#oldest = -1
+    this.window.clear()
+  }
+
+  /** Looks for the next messages of the files. Those with an entry under way, or in an open transaction, leave by themselves, or are found at the next look. */
+  #step (round: Round, store: PendingStore, out: Outbox): void {
+    if (!this.#replica.canAppend || this.#room.carryBytes <= 0) {
+      this.#round = undefined
+      return
     }
-    if (rows.length === 0) return this.#goOn(store, out)
-    this.#reading = { rows, bodies: [] }
+    if (!this.window.isOpen || !this.#room.allowsCarry) return this.#goOn(store, waitMs, out)
+    const { rows: table } = store
+    const end = Math.min(table.end, round.next + stepRows)
+    const rows: number[] = []
+    const files = new Set<number>()
+    let bytes = 0
+    while (round.next < end && rows.length < batchRowsMax && bytes < batchBytesMax && files.size < batchFilesMax) {
+      const row = round.next++
+      const state = table.state(row)
+      if (state === 0 || state === RowState.open || table.segment(row) >= round.end || this.#busy.has(row)) continue
+      this.#busy.add(row)
+      rows.push(row)
+      files.add(table.segment(row))
+      bytes += table.bodyBytes(row) + this.#entryBytes
+    }
+    if (rows.length === 0) return this.#goOn(store, pauseMs, out)
+    this.window.take(bytes)
+    this.#reading = { rows, bodies: [], bytes }
     const finished: PendingCarryRead = { kind: 'pending-carry-read', carried: this.#reading }
     out.effect(readBodies(this.#reading, store, this.#replica, this.#reads, finished))
   }
 
-  #append ({ rows, bodies }: RowBodies, store: PendingStore, timestampMs: number, out: Outbox): void {
+  #append ({ rows, bodies, bytes }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {
     const { rows: table } = store
+    const entries = this.#entries
     this.#reading = undefined
     const left: number[] = []
     for (const [i, row] of rows.entries()) {
@@ -111,23 +154,28 @@ export class Carry {
         left.push(row)
         continue
       }
-      this.#entries.reserve(body.length)
-      this.#entries.bytes.set(body, this.#entries.end)
-      this.#entries.end += body.length
-      this.#entries.carried(table.id(row), { ...table.rare(row), due: table.due(row), state: table.state(row) }, body.length)
+      entries.reserve(body.length)
+      entries.bytes.set(body, entries.end)
+      entries.end += body.length
+      entries.carried(table.id(row), table.columns(row), body.length)
     }
+    if (entries.count > 0) {
+      this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end) / entries.count))
+      const batch = entries.frame(0, { type: ControlType.carried, offsets: 1, timestampMs })
+      this.#appendedEnd = this.#replica.append(batch, out)
+    }
+    this.window.appended(bytes)
+    this.#goOn(store, pauseMs, out)
+    if (left.length === 0) return
     // They stay where they are, and may have become due meanwhile.
-    if (left.length > 0) {
-      for (const row of left) this.#busy.free(row, out)
-      out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows: left, term: this.#replica.term })
-    }
-    if (this.#entries.count > 0) this.#replica.append(this.#entries.frame(0, { type: ControlType.carried, offsets: 1, timestampMs }), out)
-    if (left.length > 0 && this.#replica.canAppend) this.#replica.cannotRead(table.place(left[0]!).segment as Offset, out)
-    this.#goOn(store, out)
+    for (const row of left) this.#busy.free(row, out)
+    out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows: left, term: this.#replica.term })
+    if (this.#replica.canAppend) this.#replica.cannotRead(table.segment(left[0]!) as Offset, out)
   }
 
-  #goOn ({ rows }: PendingStore, out: Outbox): void {
-    if (this.#next < rows.end) out.timer<PendingCarryStep>(pauseMs, { kind: 'pending-carry-step', segment: this.#segment })
-    else this.#segment = -1
+  #goOn ({ rows }: PendingStore, delayMs: number, out: Outbox): void {
+    const round = this.#round!
+    if (round.next < rows.end) out.timer<PendingCarryStep>(delayMs, { kind: 'pending-carry-step', round })
+    else this.#round = undefined
   }
 }

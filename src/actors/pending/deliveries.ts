@@ -23,8 +23,10 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { PendingMetrics } from './pending.ts'
 import type { PendingReads } from './reads.ts'
+import type { Room } from './room.ts'
 import { readBodies, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
+import { WriteWindow } from './write-window.ts'
 
 const deliveriesMax = 2
 /** Memory that is used again. */
@@ -33,11 +35,13 @@ const messagesBytesMax = 2 << 20
 const busyMax = 65_536
 /** When a body that cannot be read is tried again. */
 const retryMs = 1000
+/** While memory or the measurement of the disk allows no more. */
+const waitMs = 5
 
-interface Delivery extends RowBodies { isRead: boolean }
+interface Delivery extends RowBodies { readonly bytes: number, isRead: boolean }
 
 export interface PendingBodiesRead extends Message { readonly kind: 'pending-bodies-read', readonly delivery: Delivery }
-/** In the next turn: this one has had its share of deliveries. */
+/** Deliveries may go on: a turn has had its share of them, or they waited for memory or a measurement of the disk. */
 export interface PendingDeliver extends Message { readonly kind: 'pending-deliver' }
 export interface PendingRetry extends Message { readonly kind: 'pending-retry', readonly rows: readonly number[], readonly term: number }
 
@@ -52,21 +56,27 @@ export interface DeliveriesOptions {
 export class Deliveries {
   /** Bodies that could not be read, and deliveries that the log did not take: all of them are tried again. */
   failed = 0
+  readonly window: WriteWindow
   readonly #replica: PendingReplica
   readonly #state: PendingState
   readonly #reads: PendingReads
   readonly #busy: BusyRows
+  readonly #room: Room
   readonly #share: TurnShare
   /** The next turn is asked for. */
   #waits = false
   readonly #metrics: PendingMetrics
   readonly #due = new DueQueue()
+  /** The wheel has named only a part of the due rows: the rest may have to go before them. */
+  #isPartial = false
   #committed: number[] = []
   #open: Delivery[] = []
   readonly #entries = new EntryWriter()
   #messages = new Uint8Array(0)
 
-  constructor ({ replica, state, reads, metrics, share }: DeliveriesOptions, busy: BusyRows) {
+  constructor ({ replica, state, reads, metrics, share }: DeliveriesOptions, busy: BusyRows, room: Room) {
+    this.window = new WriteWindow(replica.log, share)
+    this.#room = room
     this.#state = state
     this.#metrics = metrics
     this.#replica = replica
@@ -76,6 +86,7 @@ export class Deliveries {
   }
 
   get isBusy (): boolean { return this.#due.count + this.#committed.length + this.#open.length > 0 }
+  get hasCommits (): boolean { return this.#committed.length > 0 }
 
   /** Takes in rows that may be due: the numbers may be those of others by now, and come twice. */
   due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
@@ -85,25 +96,43 @@ export class Deliveries {
     }
   }
 
+  /** None of the due rows is picked while the wheel has more of them to name. */
+  expectMore (isPartial: boolean): void {
+    this.#isPartial = isPartial
+  }
+
+  /** The wheel will name all due rows again. */
+  forgetDue (): void {
+    this.#due.clear()
+  }
+
   /** Delivers a half message, whose row is busy, before all that is due. If that fails, the row is free again. */
   commit (row: number): void {
     this.#committed.push(row)
   }
 
+  /** The disk has no room for them. If their rows stayed busy they could not be carried, which might make room. */
+  refuseCommits (out: Outbox): void {
+    while (this.hasCommits) this.#giveBack(this.#committed.splice(0), out)
+  }
+
   /** Goes on as far as the log takes it. */
   advance (store: PendingStore, out: Outbox): void {
+    if (this.#room.isShortForDeliveries) return
     while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax && this.#busy.count < busyMax && this.#replica.canAppend) {
-      if (this.#share.isSpent) return this.#wait(out)
+      if (this.#share.isSpent) return this.#wait(0, out)
+      if (!this.window.isOpen || !this.#room.allowsDelivery) return this.#wait(waitMs, out)
       const delivery = this.#pick(store)
       if (delivery === undefined) return
+      this.window.take(delivery.bytes)
       this.#open.push(delivery)
       const finished: PendingBodiesRead = { kind: 'pending-bodies-read', delivery }
       out.effect(readBodies(delivery, store, this.#replica, this.#reads, finished))
     }
   }
 
-  #wait (out: Outbox): void {
-    if (!this.#waits) out.timer<PendingDeliver>(0, { kind: 'pending-deliver' })
+  #wait (delayMs: number, out: Outbox): void {
+    if (!this.#waits) out.timer<PendingDeliver>(delayMs, { kind: 'pending-deliver' })
     this.#waits = true
   }
 
@@ -117,7 +146,12 @@ export class Deliveries {
     if (!this.#open.includes(delivery)) return
     delivery.isRead = true
     while (this.#open[0]?.isRead === true) this.#append(this.#open.shift()!, store, wallMs, out)
-    this.advance(store, out)
+  }
+
+  /** Gives back the buffers of earlier deliveries. */
+  shrink (): void {
+    this.#entries.shrink()
+    this.#messages = new Uint8Array(0)
   }
 
   /** The lead is lost, or the log was cut: nothing that is under way counts any more. */
@@ -125,6 +159,7 @@ export class Deliveries {
     this.#due.clear()
     this.#committed = []
     this.#open = []
+    this.window.clear()
   }
 
   #pick ({ rows: table }: PendingStore): Delivery | undefined {
@@ -137,23 +172,30 @@ export class Deliveries {
         this.#share.spend(table.bodyBytes(committed))
         continue
       }
-      const due = this.#due.pop()
-      if (due === undefined) break
+      const due = this.#due.first
+      if (due === undefined || this.#isPartial) break
       const { row, id } = due
-      // It was cancelled, rescheduled or picked since it became due.
-      if (table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.due || this.#busy.has(row)) continue
+      // It ended or was rescheduled since it became due, or the wheel named it twice.
+      const isStale = table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.due ||
+        rows.at(-1) === row
+      // It may be due still when its entry is folded, as after a carry: later ones must not overtake it.
+      if (!isStale && this.#busy.has(row)) break
+      this.#due.pop()
+      if (isStale) continue
       this.#busy.add(row)
       rows.push(row)
       this.#share.spend(table.bodyBytes(row))
     }
-    return rows.length === 0 ? undefined : { rows, bodies: [], isRead: false }
+    const bytes = rows.reduce((sum, row) => sum + recordBytesMax(table.bodyBytes(row)), 0)
+    return rows.length === 0 ? undefined : { rows, bodies: [], bytes, isRead: false }
   }
 
   #append (delivery: Delivery, store: PendingStore, wallMs: number, out: Outbox): void {
     const { rows, bodies } = delivery
-    if (!this.#replica.canAppend) return this.#giveBack(rows, out)
+    if (!this.#replica.canAppend) return this.#putBack([delivery, ...this.#open.splice(0)], store, out)
     const unread = rows.filter((_, i) => bodies[i] === undefined)
     if (unread.length < rows.length) this.#write(delivery, store, wallMs, out)
+    this.window.appended(delivery.bytes)
     if (unread.length === 0) return
     this.#giveBack(unread, out)
     this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
@@ -179,6 +221,15 @@ export class Deliveries {
     this.#state.remember(batch, this.#replica.append(batch, out) - count)
     // Memory for larger ones is given back.
     if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)
+  }
+
+  /** A hand-over that fails leaves this replica the leader: the rows keep their places in the order. */
+  #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
+    for (const { rows, bytes } of deliveries) {
+      this.window.appended(bytes)
+      this.due(rows, Infinity, store)
+      this.#giveBack(rows, out)
+    }
   }
 
   /** These are tried again a little later, and hold up nobody meanwhile. */

@@ -92,7 +92,7 @@ export class HalfMessages {
   due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
     const { rows: table } = store
     const { halfChecksMax } = this.#options.limits()
-    const late: number[] = []
+    const late = new Set<number>()
     const groups = new Set<Group>()
     for (const row of rows) {
       // One with an entry under way has another time after that, or is told of again.
@@ -100,7 +100,7 @@ export class HalfMessages {
       const { attempts, ownId } = table.rare(row)
       if (attempts >= halfChecksMax) {
         this.forget(row)
-        late.push(row)
+        late.add(row)
         continue
       }
       const group = this.#group(producerGroupOf(ownId))
@@ -108,7 +108,7 @@ export class HalfMessages {
       this.#due.set(row, group)
       groups.add(group)
     }
-    if (late.length > 0) this.#doubt(late, nowMs, store, out)
+    if (late.size > 0) this.#doubt([...late], nowMs, store, out)
     for (const group of groups) this.#serve(group, store, out)
   }
 
@@ -134,11 +134,8 @@ export class HalfMessages {
     }
     if (unread.length > 0) this.#tryAgain(unread, out)
     if (unread.length > 0 && takes) this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
-    if (messages.length === 0) {
-      const group = this.#group(check.poll.group)
-      group.polls.unshift(check.poll)
-      return this.#serve(group, store, out)
-    }
+    // The poll may have been ended during the read, so it must not wait again.
+    if (messages.length === 0) return this.#answer(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
     // Before that is committed: if it is lost, the producers are asked once more.
     this.#answer(check.poll, messages, messageBatch(bodies, wallMs), out)

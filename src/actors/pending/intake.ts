@@ -108,6 +108,12 @@ export class Intake {
     return this.#append(records, nowMs, out)
   }
 
+  /** Gives back the buffer of earlier batches. */
+  shrink (): void {
+    this.#entries.clear()
+    this.#entries.shrink()
+  }
+
   /** The lead is lost, or the log was cut: what was under way counts only if it is in the log. */
   stop (): void {
     this.#underWay = []

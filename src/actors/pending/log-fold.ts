@@ -56,8 +56,12 @@ export class LogFold {
   readonly #fresh: FreshEntries
   /** What is being read; one that was given up is not taken in any more. */
   #plan: ReadPlan | undefined
-  /** The newest file of rows is being read, or a failed read waits. */
-  #waits = true
+  /** The newest file of rows is being read: it may replace {@link store}. */
+  #isLoading = true
+  /** A failed read waits. */
+  #waits = false
+  /** All that was appended since this was made. */
+  appendedBytes = 0
   /** Appended or read since the last file of rows. */
   #bytes = 0
   #fileBytes = 0
@@ -78,6 +82,7 @@ export class LogFold {
     this.#fresh = new FreshEntries(replica.log.logEndOffset)
     replica.log.onAppend = (batch, offset, term, segment, position) => {
       this.#bytes += batch.length
+      this.appendedBytes += batch.length
       this.#fresh.add(batch, offset, term, segment, position)
     }
     out.effect({
@@ -88,8 +93,14 @@ export class LogFold {
     })
   }
 
+  /** Whether the store has taken in all before `offset`, and no file of rows will replace it. */
+  hasReached (offset: number): boolean {
+    return !this.#isLoading && this.store.end >= offset
+  }
+
   /** Goes on as far as it can. */
   advance (out: Outbox): void {
+    if (this.#isLoading) return
     const { log, highWatermark } = this.#replica
     const end = Math.min(highWatermark, log.durableEndOffset) as Offset
     if (this.#writer === undefined && this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)) this.#write(this.#writer = new RowsWriter(this.store), out)
@@ -130,7 +141,7 @@ export class LogFold {
 
   /** Leaves the next start little to fold. */
   async close (): Promise<void> {
-    if (this.#waits || this.#bytes < foldLimits.unsavedBytesMax) return
+    if (this.#isLoading || this.#waits || this.#bytes < foldLimits.unsavedBytesMax) return
     const writer = new RowsWriter(this.store)
     while (!writer.step());
     await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: writer.finish() })
@@ -149,7 +160,7 @@ export class LogFold {
 
   /** @param store  as the newest file has it */
   #begin (store: PendingStore | undefined): void {
-    this.#waits = false
+    this.#isLoading = false
     const { firstOffset } = this.#replica.log
     // What stood between it and the log's beginning may have ended some of its rows.
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return

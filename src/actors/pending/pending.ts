@@ -29,6 +29,7 @@ import { Carry, type CarryMessage } from './carry.ts'
 import { Deliveries, type DeliveriesOptions, type PendingDeliver, type PendingBodiesRead, type PendingRetry } from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import { KeptFiles } from './kept-files.ts'
 import { type FoldMessage, LogFold } from './log-fold.ts'
 import { Questions } from './questions.ts'
 import { Room, type RoomMessage } from './room.ts'
@@ -80,6 +81,7 @@ export class Pending implements RowsWatcher {
   readonly #questions: Questions
   readonly #carry: Carry
   readonly #room: Room
+  readonly #keptFiles: KeptFiles
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   /** Undefined: this partition holds messages. */
@@ -94,8 +96,6 @@ export class Pending implements RowsWatcher {
   #isReady = false
   /** There were too many questions for one turn. */
   #pauses = false
-  /** Files before `from` are not needed, as soon as all before `end` is on disk. */
-  #release: { readonly from: number, readonly end: number } | undefined
   /** The store begins anew: what was known of its rows is void. */
   #isCut = false
   #delivered = 0
@@ -106,9 +106,10 @@ export class Pending implements RowsWatcher {
     this.#options = options
     this.#replica = options.replica
     this.#intake = new Intake(options.replica, options.state)
-    this.#deliveries = new Deliveries(options, this.#busy)
-    this.#carry = new Carry(options.replica, options.reads, this.#busy, options.holdsJobs)
-    this.#room = new Room(options.replica)
+    this.#room = new Room(options.replica, options.share)
+    this.#deliveries = new Deliveries(options, this.#busy, this.#room)
+    this.#carry = new Carry(options, this.#busy, this.#room)
+    this.#keptFiles = new KeptFiles(options.replica.log, options.state)
     this.#halves = new HalfMessages(options, this.#busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
     this.#jobs = options.holdsJobs === true ? new JobQueue(options, this.#busy) : undefined
@@ -138,8 +139,17 @@ export class Pending implements RowsWatcher {
     return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.#replica.log.readableSegments[0]!.base)
   }
 
-  /** Messages are due, or on their way to their topic. */
-  get isDelivering (): boolean { return this.#deliveries.isBusy || this.#busy.count > 0 }
+  /** Messages are due, on their way to their topic, or being carried. */
+  get isDelivering (): boolean { return this.#deliveries.isBusy || this.#carry.isRunning || this.#busy.count > 0 }
+  /** See {@link KeptFiles.needsSync}. */
+  get needsSync (): boolean { return this.#keptFiles.needsSync }
+  /** Retention must not wait for its next check: jobs have no readers that it could hurt, or the disk is nearly full. */
+  get needsPromptRetention (): boolean { return this.#jobs !== undefined || this.#room.isShort }
+  /** {@link releaseFiles} has something to do. */
+  get needsUpkeep (): boolean {
+    return this.store !== undefined && (this.#keptFiles.isOutdated(this.store) || this.#room.isShort)
+  }
+
   /** The disk has too little room for more messages: what is pending needs it. */
   get isShortOfRoom (): boolean { return this.#room.isShort }
   /** What became due meanwhile would be late by as long as a move takes. */
@@ -190,21 +200,19 @@ export class Pending implements RowsWatcher {
     this.#goOn(out, now)
   }
 
-  /**
-   * Lets go of files that no pending message needs any more. What ended the messages in them must be on this disk for certain: else they could
-   * be pending again after a loss of power, without a body. Call it now and then.
-   */
+  /** Lets go of files that no pending message needs, and empties those that few do. Call it now and then. */
   releaseFiles (out: Outbox): void {
     const { store } = this
     if (store === undefined) return
-    const { log } = this.#replica
-    if (this.#release !== undefined && log.syncedEndOffset >= this.#release.end) {
-      this.#options.state.bodiesFrom = this.#release.from
-      this.#release = undefined
-    }
-    // What was not folded yet may be needed too.
-    this.#release ??= { from: Math.min(store.rows.oldestSegment, store.settledEnd), end: store.end }
+    this.#keptFiles.release(store)
     if (this.#isReady) this.#carry.look(store, out)
+  }
+
+  /** Gives back the memory of an earlier burst. Call it now and then. */
+  shrink (_out: Outbox): void {
+    this.#intake.shrink()
+    this.#deliveries.shrink()
+    this.#carry.shrink()
   }
 
   /** Call it now and then while the partition is written to. */
@@ -218,7 +226,7 @@ export class Pending implements RowsWatcher {
     if (!this.#mayAnswer) return
     this.#out = out
     this.#questions.answer(this.store ?? noStore, () => this.totals(), this.#dateMs(now), out)
-    this.#deliver(out)
+    this.#deliver(out, now)
     if (!this.#mayAnswer) return
     this.#pauses = true
     out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
@@ -233,7 +241,7 @@ export class Pending implements RowsWatcher {
       return
     }
     switch (message.kind) {
-      case 'wheel-due': if (this.#isReady) this.#due(message.items, message.nowMs, out); break
+      case 'wheel-due': if (this.#isReady) this.#due(message, out); break
       case 'pending-bodies-read': if (this.#isReady) this.#deliveries.bodiesRead(message, store!, this.#dateMs(now), out); break
       case 'half-bodies-read': if (this.#isReady) this.#halves.bodiesRead(message, store!, this.#dateMs(now), out); break
       case 'pending-retry': if (this.#isReady && message.term === this.#term) this.#again(message.rows); break
@@ -244,8 +252,11 @@ export class Pending implements RowsWatcher {
         break
       case 'pending-carry-read':
       case 'pending-carry-step': if (this.#isReady) this.#carry.received(message, store!, this.#dateMs(now), out); break
-      case 'pending-room-read':
       case 'pending-room-look': this.#room.received(message, store!, now, out); break
+      case 'pending-room-read':
+        this.#room.received(message, store!, now, out)
+        if (this.#room.isShortForDeliveries) this.#deliveries.refuseCommits(out)
+        break
       default: this.#fold?.received(message, out)
     }
     this.#goOn(out, now)
@@ -274,6 +285,9 @@ export class Pending implements RowsWatcher {
   }
 
   async close (): Promise<void> {
+    // Their share of the thread's memory goes back.
+    this.#deliveries.stop()
+    this.#carry.stop()
     // The wheel stays when the partition leaves its thread.
     if (this.#isReady && this.#jobs === undefined) this.#alarms.forget(this.#out!)
     await this.#fold?.close()
@@ -323,8 +337,9 @@ export class Pending implements RowsWatcher {
 
   // ---- as leader
 
-  #due (rows: readonly number[], nowMs: number, out: Outbox): void {
-    this.#alarms.rang(rows, nowMs)
+  #due ({ items: rows, nowMs, isPartial }: WheelDue, out: Outbox): void {
+    if (!this.#alarms.rang(rows, nowMs)) return this.#deliveries.forgetDue()
+    this.#deliveries.expectMore(isPartial)
     this.#deliveries.due(rows, nowMs, this.store!)
     this.#halves.due(rows, nowMs, this.store!, out)
   }
@@ -332,22 +347,30 @@ export class Pending implements RowsWatcher {
   #goOn (out: Outbox, now: number): void {
     this.#jobs?.setTime(now, this.#dateMs(now))
     this.#fold?.advance(out)
-    if (!this.#isReady && this.#term !== 0 && this.#replica.established && this.store !== undefined && this.store.end >= this.#ledFrom) {
+    if (!this.#isReady && this.#term !== 0 && this.#replica.established && this.#fold?.hasReached(this.#ledFrom) === true) {
       this.#isReady = true
       if (this.#jobs === undefined) this.#alarms.begin(out)
-      else this.#jobs.begin(this.store, out)
+      else this.#jobs.begin(this.#fold.store, out)
     }
+    this.#deliver(out, now)
     if (this.#jobs !== undefined) {
       if (this.#runsJobs) this.#jobs.advance(out)
       return
     }
-    this.#deliver(out)
     if (this.#mayAnswer) out.turnEnd()
     if (this.#isReady) this.#alarms.flush(out)
   }
 
-  #deliver (out: Outbox): void {
-    if (this.#isReady && !this.#room.isShortForDeliveries) this.#deliveries.advance(this.store!, out)
+  #deliver (out: Outbox, now: number): void {
+    if (!this.#isReady) return
+    const { store, appendedBytes } = this.#fold!
+    const isWriting = this.#carry.isRunning || (this.#deliveries.isBusy && !this.#room.isShortForDeliveries)
+    this.#carry.window.advance()
+    this.#deliveries.window.advance()
+    // A commit is refused only by a new measurement.
+    if (this.#deliveries.hasCommits && this.#room.isShortForDeliveries) this.#room.measure(store, now, out)
+    this.#room.watch(store, appendedBytes, isWriting, now, out)
+    this.#deliveries.advance(store, out)
   }
 
   /** While it hands over it may lead no more, and is told so later. */
@@ -366,7 +389,7 @@ export class Pending implements RowsWatcher {
   #stop (out: Outbox): void {
     if (this.#isReady) this.#jobs === undefined ? this.#alarms.forget(out) : this.#jobs.stop(out)
     this.#isReady = this.#isCut = false
-    this.#release = undefined
+    this.#keptFiles.stop()
     this.#intake.stop()
     this.#deliveries.stop()
     this.#carry.stop()

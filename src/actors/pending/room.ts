@@ -13,60 +13,124 @@ import type { Message } from '../../base/effect.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import type { TurnShare } from './turn-share.ts'
 
 /** Simulations, whose disks are small, make it less. */
 export const roomLimits = { floorBytesMin: 64 << 20 }
 /** Between two looks, while there is too little room, or the partition is written to. */
 const lookMs = 1000
+/** Between two looks at least: a burst fills much of a disk within {@link lookMs}. */
+const lookMsMin = 5
+/** An older measurement allows no delivery or carry. */
+const validMs = 2000
+/** A thread uses one part in so many of the measured space before it measures again: other threads write too. */
+const parts = 16
 
-export interface PendingRoomRead extends Message { readonly kind: 'pending-room-read', readonly freeBytes: number }
+export interface PendingRoomRead extends Message {
+  readonly kind: 'pending-room-read'
+  readonly freeBytes: number
+  /** Bytes of the thread's deliveries and carries that were on the disk when it was asked. */
+  readonly writtenBytes: number
+}
 export interface PendingRoomLook extends Message { readonly kind: 'pending-room-look' }
 export type RoomMessage = PendingRoomRead | PendingRoomLook
 
 export class Room {
   readonly #replica: PendingReplica
+  readonly #share: TurnShare
   #floor = 0
+  /** Deliveries leave so much free: enough to carry the largest file, even if all of its messages are pending. */
+  #reserve = 0
   #free = Infinity
+  #writtenBytes = 0
   #isLooking = false
+  #hasTimer = false
   #lookedAt = -Infinity
+  #measuredAt = -Infinity
+  #isValid = false
+  /** The bytes that had been appended to the log at the last look. */
+  #appendedBytes = 0
 
-  constructor (replica: PendingReplica) {
+  constructor (replica: PendingReplica, share: TurnShare) {
     this.#replica = replica
+    this.#share = share
   }
 
+  get floorBytes (): number { return this.#floor }
   /** For new messages of clients. */
   get isShort (): boolean { return this.#free < this.#floor }
-  get isShortForDeliveries (): boolean { return this.#free < this.#floor / 2 }
+  get isShortForDeliveries (): boolean { return this.#free < this.#reserve }
   get isShortForClaims (): boolean { return this.#free < this.#floor / 8 }
+  /** What carried messages may take. The rest is for the entries that end messages. */
+  get carryBytes (): number { return this.#free - roomLimits.floorBytesMin / 16 }
+
+  /** False also while the disk has to be measured again, which {@link watch} sees to. */
+  get allowsDelivery (): boolean { return this.#allows(this.#free - this.#reserve) }
+  get allowsCarry (): boolean { return this.#allows(this.carryBytes) }
 
   /** Asks the disk, if it was not asked a moment ago. */
-  look ({ rows }: PendingStore, now: number, out: Outbox): void {
-    if (this.#isLooking || now - this.#lookedAt < lookMs) return
+  look (store: PendingStore, now: number, out: Outbox): void {
+    if (now - this.#lookedAt >= lookMs) this.measure(store, now, out)
+  }
+
+  /**
+   * Asks the disk sooner than {@link look} where the last measurement does not suffice. Call it before each write.
+   * @param appendedBytes  all that was appended to the log so far
+   * @param isWriting      deliveries or a carry are waiting to write
+   */
+  watch (store: PendingStore, appendedBytes: number, isWriting: boolean, now: number, out: Outbox): void {
+    this.#isValid = now - this.#measuredAt <= validMs
+    const hasGrown = (appendedBytes - this.#appendedBytes) * parts > roomLimits.floorBytesMin
+    const isUsedUp = isWriting && !(this.isShortForDeliveries ? this.allowsCarry : this.allowsDelivery)
+    if ((!hasGrown && !isUsedUp) || now - this.#lookedAt < lookMsMin) return
+    this.#appendedBytes = appendedBytes
+    this.measure(store, now, out)
+  }
+
+  received (message: RoomMessage, store: PendingStore, now: number, out: Outbox): void {
+    if (message.kind === 'pending-room-look') {
+      this.#hasTimer = false
+      return this.measure(store, now, out)
+    }
+    this.#isLooking = false
+    this.#free = message.freeBytes
+    this.#writtenBytes = message.writtenBytes
+    this.#measuredAt = now
+    // Nobody writes while there is too little room: nothing else would ask again.
+    if (!this.isShort || this.#hasTimer) return
+    this.#hasTimer = true
+    out.timer<PendingRoomLook>(lookMs, { kind: 'pending-room-look' })
+  }
+
+  /** Asks the disk now, unless an answer is outstanding. */
+  measure ({ rows }: PendingStore, now: number, out: Outbox): void {
+    if (this.#isLooking) return
     this.#lookedAt = now
-    const { log } = this.#replica
-    const { oldestSegment } = rows
-    if (oldestSegment === Infinity) {
-      this.#floor = 0
+    if (rows.count === 0) {
+      this.#floor = this.#reserve = 0
+      this.#free = Infinity
+      this.#measuredAt = now
       return
     }
+    const { log } = this.#replica
     let largest = 0
-    for (const { base, size } of log.segments) if (size > largest && rows.isIn(base)) largest = size
+    for (const { base, size } of log.segments) if (size > largest && rows.usageOf(base) !== undefined) largest = size
     this.#floor = Math.max(roomLimits.floorBytesMin, 2 * largest)
+    this.#reserve = Math.max(this.#floor / 2, 1.25 * largest)
     this.#isLooking = true
+    const writtenBytes = this.#share.takenBytes - this.#share.inFlightBytes
     out.effect({
       run: post => {
-        const done = (freeBytes: number): void => post<PendingRoomRead>({ kind: 'pending-room-read', freeBytes })
+        const done = (freeBytes: number): void => {
+          post<PendingRoomRead>({ kind: 'pending-room-read', freeBytes, writtenBytes })
+        }
         // A disk that does not say takes what it takes.
         log.freeBytes().then(done, () => done(Infinity))
       }
     })
   }
 
-  received (message: RoomMessage, store: PendingStore, now: number, out: Outbox): void {
-    if (message.kind === 'pending-room-look') return this.look(store, now, out)
-    this.#isLooking = false
-    this.#free = message.freeBytes
-    // Nobody writes while there is too little room: nothing else would ask again.
-    if (this.isShort) out.timer<PendingRoomLook>(lookMs, { kind: 'pending-room-look' })
+  #allows (bytes: number): boolean {
+    return this.#isValid && (this.#share.takenBytes - this.#writtenBytes) * parts <= bytes
   }
 }

@@ -7,6 +7,10 @@ const workMax = 1 << 20
 const messageWork = 1024
 
 export class TurnShare {
+  /** Bytes that the thread's partitions have picked to deliver or carry so far; counted by {@link WriteWindow}. */
+  takenBytes = 0
+  /** The part of them that is not durable yet. */
+  inFlightBytes = 0
   readonly #turn: () => number
   readonly #workMax: number
   #of = -1

@@ -29,6 +29,8 @@ export interface WheelDue extends Message {
   readonly items: readonly number[]
   /** By the wheel's clock, milliseconds since 1970. */
   readonly nowMs: number
+  /** More may be due by now, in any order: further messages follow, of which the last has false and may be empty. */
+  readonly isPartial: boolean
 }
 
 export type WheelRequest = WheelAdd | WheelForget | WheelWatch

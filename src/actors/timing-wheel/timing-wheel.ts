@@ -31,9 +31,10 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   /** Of these, those whose entries the present look at all entries removes. */
   #leaving: number[] = []
   #lookFrom = 0
-  /** What is due in this turn. */
+  /** What is due in this turn. An owner stays in it until it has been told that nothing more is due. */
   readonly #due = new Map<ActorId, number[]>()
   #timer: TimerId | undefined
+  /** Monotonic, as the date may step. */
   #timerAt = Infinity
 
   /** @param dateMs  the date in whole milliseconds at the monotonic moment `now` */
@@ -74,6 +75,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     const number = this.#numbers.get(owner)
     if (number === undefined) return
     this.#numbers.delete(owner)
+    this.#due.delete(owner)
     this.#owners[number] = undefined
     this.#left.push(number)
   }
@@ -89,12 +91,15 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
   /** @returns whether something was due, or is and waits for the next turn */
   #advance (out: Outbox, now: number): boolean {
     const nowMs = this.#dateMs(now)
-    this.#wheel.advance(nowMs, this.#take, entriesMax)
+    const isPartial = !this.#wheel.advance(nowMs, this.#take, entriesMax)
     const isDue = this.#due.size > 0
-    for (const [owner, items] of this.#due) out.tell<WheelDue>(owner, { kind: 'wheel-due', items, nowMs })
-    this.#due.clear()
+    for (const [owner, items] of this.#due) {
+      if (items.length > 0 || !isPartial) out.tell<WheelDue>(owner, { kind: 'wheel-due', items, nowMs, isPartial })
+      if (isPartial) this.#due.set(owner, [])
+    }
+    if (!isPartial) this.#due.clear()
     if (this.#isLeft) this.#clean()
-    this.#sleep(nowMs, out)
+    this.#sleep(isPartial || this.#isLeft ? 0 : this.#wheel.nextDue - nowMs, out, now)
     return isDue || this.#wheel.nextDue <= nowMs
   }
 
@@ -108,13 +113,14 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     this.#leaving = []
   }
 
-  #sleep (nowMs: number, out: Outbox): void {
-    const next = this.#isLeft ? nowMs : this.#wheel.nextDue
-    if (next === Infinity) return
-    const delayMs = Math.min(Math.max(0, next - nowMs), lookMsMax)
-    if (nowMs + delayMs >= this.#timerAt) return
+  /** @param nextMs  from now until there is something to do; Infinity: the wheel is empty */
+  #sleep (nextMs: number, out: Outbox, now: number): void {
+    if (nextMs === Infinity) return
+    const delayMs = Math.min(Math.max(0, nextMs), lookMsMax)
+    // Dates are whole milliseconds, so a timer for the same one may differ by a fraction.
+    if (this.#timerAt - (now + delayMs) < 1) return
     if (this.#timer !== undefined) out.cancel(this.#timer)
-    this.#timerAt = nowMs + delayMs
+    this.#timerAt = now + delayMs
     this.#timer = out.timer<Tick>(delayMs, { kind: 'tick' })
   }
 }

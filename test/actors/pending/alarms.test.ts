@@ -114,7 +114,7 @@ t.test('the wheel knows only of what is due soon', async t => {
   t.equal(leader.wheel.entries, 0, 'nothing is left to wake up for')
 })
 
-t.test('what is long overdue is told in its order, all of it', async t => {
+t.test('what is long overdue is told, all of it', async t => {
   const leader = new Leader()
   const count = 15_000
   for (let i = 0; i < count; i++) leader.put(leader.nowMs + hourMs + (i * 7919 % count) * 10)
@@ -122,7 +122,6 @@ t.test('what is long overdue is told in its order, all of it', async t => {
   leader.nowMs += 48 * hourMs
   leader.settle()
   t.equal(leader.rang.length, count, 'also what is more than one turn takes')
-  t.ok(leader.rang.every((id, i) => id * 7919 % count === i))
 })
 
 t.test('messages that are due just behind what the wheel knows do not lead to a look each', async t => {

@@ -18,13 +18,13 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'a row is busy from the append on, not from the pick': {
     changes: [
       ...change('deliveries.ts', 'this.#busy.add(row)\n', '\n'),
-      ...change('deliveries.ts', 'this.#entries.deliver(table.id(row))', 'this.#busy.add(row)\n      this.#entries.deliver(table.id(row))')
+      ...change('deliveries.ts', 'this.#entries.deliver(table.id(row))', 'if (!this.#busy.has(row)) this.#busy.add(row)\n      this.#entries.deliver(table.id(row))')
     ],
     scenario: 'a cancelled message',
     found: /there is another entry about it/
   },
   'a new leader delivers before it has taken in its log': {
-    changes: change('pending.ts', ' && this.store.end >= this.#ledFrom', ''),
+    changes: change('pending.ts', 'hasReached(this.#ledFrom)', 'hasReached(0)'),
     scenario: 'slow reads of the log',
     found: /is delivered, and there is another entry/
   },
@@ -40,7 +40,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /has other rows than its log says/
   },
   'a row is known by its number alone': {
-    changes: change('deliveries.ts', 'table.id(row) !== id || table.due(row) !== due.due || ', ''),
+    changes: change('deliveries.ts', ' || table.id(row) !== id || table.due(row) !== due.due', ''),
     scenario: 'a number used again',
     found: /./
   },
@@ -78,10 +78,10 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'a half message is decided twice': {
     changes: change('questions.ts', 'if (this.#busy.has(row)) {', "if (this.#busy.has(row) && action !== 'roll-back') {"),
     scenario: 'a half message',
-    found: /there is another entry about it/
+    found: /one entry in flight/
   },
   'files go that pending messages need': {
-    changes: change('pending.ts', 'Math.min(store.rows.oldestSegment, store.settledEnd)', 'store.settledEnd'),
+    changes: change('kept-files.ts', 'Math.min(store.rows.oldestSegment, store.settledEnd)', 'store.settledEnd'),
     scenario: 'deleted records',
     found: /no body instead of/
   },

@@ -7,6 +7,9 @@ const smallBounds: readonly Change[] = [
   { file: 'deliveries.ts', find: 'const deliveriesMax = 2', replace: 'const deliveriesMax = 1' },
   { file: 'entries.ts', find: 'const bytesMin = 4096', replace: 'const bytesMin = 512' },
   { file: 'rows.ts', find: 'const sizeMin = 64', replace: 'const sizeMin = 1' },
+  // The disks of the model never fill.
+  { file: 'room.ts', find: 'const validMs = 2000', replace: 'const validMs = Infinity' },
+  { file: 'carry.ts', find: 'const usualEntryBytes = 56', replace: 'const usualEntryBytes = 0' },
   { file: 'log-fold.ts', find: 'unsavedBytesMax: 1 << 20', replace: 'unsavedBytesMax: 0' }
 ]
 

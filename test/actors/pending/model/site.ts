@@ -176,8 +176,9 @@ export class Site implements PendingReplica {
 
   /** All that is committed is too old for clients: what no pending message needs goes. */
   deleteRecords (): void {
-    // What the first look finds is known to be on disk at the second.
-    for (let look = 0; look < 2; look++) this.pending.releaseFiles(this.#out)
+    // A restart here always begins with a snapshot of the whole log.
+    this.state.savedEnd = Infinity
+    this.pending.releaseFiles(this.#out)
     this.log.deleteBefore(this.highWatermark, this.state.keptFrom)
     this.startSoundFrom = this.highWatermark
     this.#endTurns()
@@ -330,7 +331,7 @@ export class Site implements PendingReplica {
     const items = this.wheel.filter(isDue).map(([row]) => row)
     if (items.length === 0) return
     this.wheel = this.wheel.filter(item => !isDue(item))
-    this.bag.push({ kind: 'wheel-due', items, nowMs: this.nowMs })
+    this.bag.push({ kind: 'wheel-due', items, nowMs: this.nowMs, isPartial: false })
   }
 
   #answered ({ correlation, errorCode, messages }: PendingAnswered): void {

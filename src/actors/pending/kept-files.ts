@@ -1,0 +1,56 @@
+/**
+ * Tells the log which of its files pending messages still need, on every replica. A file is released only when the
+ * entries that ended or carried its messages are synced: otherwise a power loss could bring a message back without
+ * its body.
+ */
+import type { PendingStore } from '../../pending/store.ts'
+import type { PendingLog } from './ports.ts'
+
+/** Files before `from` are not needed once the log is synced up to `end`. */
+interface Release { readonly from: number, readonly end: number }
+
+export class KeptFiles {
+  readonly #log: PendingLog
+  readonly #state: { bodiesFrom: number }
+  #waiting: Release | undefined
+  /** The start of the log and the end of the store at the last {@link release}. */
+  #seenStart = 0
+  #seenEnd = 0
+
+  constructor (log: PendingLog, state: { bodiesFrom: number }) {
+    this.#log = log
+    this.#state = state
+  }
+
+  /** A file could go if the log were synced. With `log.flush: os` nothing else would sync it before the next roll. */
+  get needsSync (): boolean { return this.#waiting !== undefined }
+
+  /** Whether {@link release} may find something new. */
+  isOutdated (store: PendingStore): boolean {
+    return this.needsSync || this.#log.logStartOffset !== this.#seenStart || store.end !== this.#seenEnd
+  }
+
+  release (store: PendingStore): void {
+    const { logStartOffset, segments, syncedEndOffset } = this.#log
+    this.#seenStart = logStartOffset
+    this.#seenEnd = store.end
+    if (this.#waiting !== undefined) {
+      if (syncedEndOffset < this.#waiting.end) return
+      this.#state.bodiesFrom = this.#waiting.from
+      this.#waiting = undefined
+    }
+    // Entries that were not folded yet may be needed too.
+    const from = Math.min(store.rows.oldestSegment, store.settledEnd)
+    if (syncedEndOffset >= store.end) {
+      this.#state.bodiesFrom = from
+      return
+    }
+    const oldestKeptEnd = segments.find(({ base }, index) => index > 0 && base > this.#state.bodiesFrom)?.base
+    if ((oldestKeptEnd ?? Infinity) <= Math.min(from, logStartOffset)) this.#waiting = { from, end: store.end }
+  }
+
+  /** The log may have been cut below the end that a release waits for. */
+  stop (): void {
+    this.#waiting = undefined
+  }
+}
