@@ -209,6 +209,7 @@ export class PartitionFactory {
         config,
         configOf,
         pendingBytesMax,
+        returningIdEnd: spec.returningIdEnd,
         traffic: new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh }),
         holdsJobs: heldBy(spec) === jobsTopic.holds,
         jobLimits,

@@ -233,6 +233,29 @@ t.test('the first batch of a new producer is the first, however many are under w
   t.same(await send(3, ['d']), [0, 3])
 })
 
+t.test('a producer continues its sequence in a topic that was created again, and no batch overtakes another', async t => {
+  const client = await openClient(t, await openBroker(t))
+  const newProducer = async (): Promise<number> =>
+    (await client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 1000 })).producerId
+  const send = async (producerId: number, baseSequence: number, value = 'x'): Promise<number> =>
+    (await append(client, 'orders', 0, batchOf([value], { producerId, producerEpoch: 0, baseSequence }))).errorCode
+  const { NONE, MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS: retry, OUT_OF_ORDER_SEQUENCE_NUMBER: outOfOrder } = ErrorCode
+  await createTopic(client, 'orders')
+  const [old, refused] = [await newProducer(), await newProducer()]
+  for (const sequence of [0, 1]) await send(old, sequence)
+  await deleteTopic(client, 'orders')
+  await createTopic(client, 'orders')
+  const codes = []
+  for (const sequence of [3, 2, 3, 2, 3, 2, 9, 9]) codes.push(await send(old, sequence, String(sequence)))
+  t.same(codes, [retry, retry, retry, NONE, NONE, NONE, outOfOrder, outOfOrder])
+  t.match(await readAll(client, 'orders'), { length: 2 })
+
+  t.same([await send(refused, 3), await send(refused, 2, 'x'.repeat(2 << 20))], [retry, MESSAGE_TOO_LARGE])
+  t.equal(await send(refused, 3), retry, 'an earlier batch was refused meanwhile')
+  const fresh = await newProducer()
+  t.same([await send(fresh, 1), await send(fresh, 1)], [outOfOrder, outOfOrder], 'a new producer starts at 0')
+})
+
 t.test('one more than a thread can have open: what is too much is refused, and nothing is stuck', async t => {
   const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' })
   const client = await openClient(t, broker)

@@ -301,7 +301,9 @@ export class LocalReplicas {
   #specOf (topic: TopicState, partition: PartitionIndex): PartitionSpec {
     const { id: topicId, name, config, partitions } = topic
     const assignment = partitions[partition]!
-    return { topicId, topic: name, partition, config, initial: initialFor(this.#options.self, assignment), voters: targetOf(assignment), mayBegin: this.#trusted }
+    const { self, state: { producerIdEndAtDeletion: returningIdEnd } } = this.#options
+    const [initial, voters] = [initialFor(self, assignment), targetOf(assignment)]
+    return { topicId, topic: name, partition, config, initial, voters, returningIdEnd, mayBegin: this.#trusted }
   }
 
   /** A broker alone has nothing to tell: who its partitions' only voter is, they know. */

@@ -10,6 +10,8 @@ export interface PartitionSpec {
   readonly initial: readonly MemberId[]
   /** Who was to vote when the replica was placed. A spec is kept for restarts: who is to vote now comes with `partition-assigned`. */
   readonly voters: readonly MemberId[]
+  /** Exclusive: producers with lower ids may have written to a deleted topic of the same name. */
+  readonly returningIdEnd: number
   /** False: only a log that is there already is opened; otherwise the placement fails, and is tried again. */
   readonly mayBegin: boolean
 }

@@ -25,6 +25,7 @@ import { Joins, type JoinsOptions } from './joins.ts'
 import type { TransactionMetrics } from './markers.ts'
 import type { Append, Appended, PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
+import { ReturningProducers } from './returning-producers.ts'
 import type { Upkeep } from './upkeep.ts'
 import { WaitingAppends } from './waiting-appends.ts'
 
@@ -40,6 +41,8 @@ export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'refuse'> 
   readonly wallMs: (now: number) => number
   /** Bytes that may wait for the disk; more are refused with a retriable error. */
   readonly pendingBytesMax: number
+  /** See {@link ReturningProducers}. */
+  readonly returningIdEnd?: number
 }
 
 export class Appends {
@@ -51,6 +54,7 @@ export class Appends {
   readonly #waiting = new WaitingAppends()
   readonly #waitingOwn = new WaitingAppends()
   readonly #joins: Joins
+  readonly #returning: ReturningProducers
   #out: Outbox | undefined
 
   constructor (options: AppendsOptions) {
@@ -58,6 +62,7 @@ export class Appends {
     this.#replica = options.replica
     this.#state = options.state
     this.#counts = new AppendCounts(options.metrics)
+    this.#returning = new ReturningProducers(options.returningIdEnd ?? 0)
     this.#joins = new Joins({
       ...options,
       append: (append, out, now) => {
@@ -94,7 +99,7 @@ export class Appends {
         return this.#answerStored(append, check, 0, out)
       }
       if (check.kind === 'old-epoch') return this.#refuse(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
-      if (check.kind !== 'next') return this.#options.refusals.refuse({ kind: 'append', replyTo, correlation }, out)
+      if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
     }
     const { delays, prepares = false } = append
     const delayed = limits.delaysByHeaders || delays === true || prepares ? pending.take(records, prepares, limits, now, out) : undefined
@@ -114,6 +119,19 @@ export class Appends {
     const answered = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) this.#answer(out, replyTo, correlation, ErrorCode.NONE, answered)
     else (acks === 1 ? this.#waitingOwn : this.#waiting).push(end, answered, replyTo, correlation, duplicateCount)
+  }
+
+  /** Returns whether a batch that is out of order starts its producer's sequence here. Otherwise it is refused. */
+  #startsAnyway ({ records, transaction, replyTo, correlation }: Append, out: Outbox): boolean {
+    const id = producerIdOf(records, 0)
+    // A producer of the newer transaction protocol starts each transaction at sequence 0.
+    if (!this.#returning.has(id) || this.#state.producers.hasSequence(id) || transaction?.adds === true) {
+      this.#options.refusals.refuse({ kind: 'append', replyTo, correlation }, out)
+      return false
+    }
+    const isAccepted = this.#returning.accepts(id, baseSequenceOf(records, 0))
+    if (!isAccepted) this.#answer(out, replyTo, correlation, ErrorCode.NOT_ENOUGH_REPLICAS, -1)
+    return isAccepted
   }
 
   /** What the batch has was stored before. If that is not committed yet, the answer waits for it. */
@@ -192,6 +210,7 @@ export class Appends {
     this.#waiting.take(Infinity, fail)
     this.#waitingOwn.take(Infinity, fail)
     this.#joins.deposed(out)
+    this.#returning.deposed()
   }
 
   close (): void {
@@ -203,7 +222,8 @@ export class Appends {
     this.#answer(out, replyTo, correlation, confirmed ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
   }
 
-  #refuse ({ replyTo, correlation }: Append, errorCode: number, out: Outbox): void {
+  #refuse ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox): void {
+    this.#returning.forget(producerIdOf(records, 0))
     this.#answer(out, replyTo, correlation, errorCode, -1)
   }
 

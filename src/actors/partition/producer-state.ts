@@ -174,6 +174,12 @@ export class ProducerState {
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }
 
+  /** Whether a sequence of the producer is known here. */
+  hasSequence (producerId: number): boolean {
+    const producer = this.#producers.get(producerId)
+    return producer !== undefined && lastOf(producer) !== undefined
+  }
+
   /** Whether batches of this epoch come too late: the producer has a higher one. */
   isOld (producerId: number, epoch: number): boolean {
     const producer = this.#producers.get(producerId)

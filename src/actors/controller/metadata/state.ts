@@ -84,6 +84,8 @@ export class MetadataState {
   readonly members = new Map<MemberId, MemberState>()
   partitionCount = 0
   producerIdEnd = 0
+  /** At least what that was when a topic was last deleted. Snapshots do not store it, so it is their own value. */
+  producerIdEndAtDeletion = 0
   featureLevel = firstFeatureLevel
   readonly #idByName = new Map<string, TopicId>()
   readonly #nodeByName = new Map<string, NodeId>()
@@ -120,7 +122,7 @@ export class MetadataState {
     for (const broker of brokers) this.brokers.set(broker.nodeId, broker)
     for (const [member, known] of members) this.members.set(member, known)
     for (const [name, nodeId] of names) this.#nodeByName.set(name, nodeId)
-    this.producerIdEnd = producerIdEnd
+    this.producerIdEnd = this.producerIdEndAtDeletion = producerIdEnd
     this.featureLevel = featureLevel
   }
 
@@ -135,6 +137,7 @@ export class MetadataState {
     for (const [id, partitions] of this.#moving) copy.#moving.set(id, new Set(partitions))
     copy.partitionCount = this.partitionCount
     copy.producerIdEnd = this.producerIdEnd
+    copy.producerIdEndAtDeletion = this.producerIdEndAtDeletion
     copy.featureLevel = this.featureLevel
     return copy
   }
@@ -241,6 +244,7 @@ export class MetadataState {
     const topic = this.topics.get(id)
     if (topic === undefined) return {}
     this.topics.delete(id)
+    this.producerIdEndAtDeletion = this.producerIdEnd
     this.#idByName.delete(topic.name)
     this.#moving.delete(id)
     for (const assignment of topic.partitions) this.#count(assignment, -1)
