@@ -46,8 +46,24 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
   if (!isOpen(transaction)) throw new CliError(`${id} has no open transaction; the last one ${state === 'CompleteCommit' ? 'was committed' : state === 'CompleteAbort' ? 'was aborted' : 'has not begun'}`, exitCode.refused)
   if (state !== 'Ongoing') throw new CliError(`the transaction of ${id} was ${state === 'PrepareCommit' ? 'committed' : 'aborted'} already, and ${waitsFor(session, transaction)}`, exitCode.refused)
   const left = await admin.abort(transaction)
-  const isLeft = left !== undefined && left.state === 'PrepareAbort'
-  say(flags, `aborted the transaction of ${id}${isLeft ? `; ${waitsFor(session, left)}` : ''}`)
+  const problem = abortProblem(transaction, left)
+  if (problem !== undefined) throw new CliError(`the transaction of ${id} ${problem}`, exitCode.refused)
+  say(flags, `aborted the transaction of ${id}${left?.state === 'PrepareAbort' ? `; ${waitsFor(session, left)}` : ''}`)
+}
+
+/**
+ * The coordinator also accepts the request if the producer has ended the transaction first, so only the state after it
+ * tells the outcome. It describes the same transaction while the epoch has grown by at most one.
+ *
+ * @returns undefined if the transaction was aborted
+ */
+function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
+  const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity
+  const state = epochs <= 1 ? after!.state : 'Empty'
+  if (state.endsWith('Abort')) return undefined
+  if (state.endsWith('Commit')) return 'was not aborted: its producer committed it first'
+  if (state === 'Ongoing' && epochs === 0) return 'is still open: its coordinator was busy; try again'
+  return 'has ended, but its coordinator no longer knows whether it was committed or aborted'
 }
 
 const waitsFor = ({ config }: Session, { topics }: TransactionInfo): string =>

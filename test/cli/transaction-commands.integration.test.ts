@@ -1,5 +1,6 @@
 /** `ringmq transactions` and `ringmq consume --committed`, with transactions that the test keeps open. */
 import t, { type Test } from 'tap'
+import { TransactionAdmin } from '../../src/client/transaction-admin.ts'
 import { type Producer, RingMQ } from '../../src/index.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import { createTopic } from '../broker/requests.ts'
@@ -68,6 +69,25 @@ t.test('abort: readers go on, and the producer is told and lives on', async t =>
   await producer.transaction(async tx => { await tx.send({ topic: 'orders', key: 'a', value: 'c' }) })
   t.equal(await consumed('--committed'), 'a\na\nc\n')
   t.match(await run(t, 'transactions', 'abort', '--id', 'aborted'), { code: 7, stderr: /^ringmq: aborted has no open transaction; the last one was committed\n$/ })
+})
+
+t.test('abort: a transaction that its producer ends first is not reported as aborted', async t => {
+  const cases = [[1, /was not aborted: its producer committed it first\n$/], [2, /PRODUCER_FENCED|fenced/]] as const
+  for (const [commits, stderr] of cases) {
+    const producer = client.producer({ transactionalId: `quick-${commits}` })
+    const { end, ended } = await hold(producer, 'payments', 'a')
+    // The command has found the transaction open, and its request is delayed.
+    const { abort } = TransactionAdmin.prototype
+    t.teardown(() => { TransactionAdmin.prototype.abort = abort })
+    TransactionAdmin.prototype.abort = async function (transaction) {
+      TransactionAdmin.prototype.abort = abort
+      end()
+      await ended
+      if (commits === 2) await producer.transaction(async tx => await tx.send({ topic: 'payments', value: 'b' }))
+      return await abort.call(this, transaction)
+    }
+    t.match(await run(t, 'transactions', 'abort', '--id', `quick-${commits}`), { code: 7, stdout: '', stderr })
+  }
 })
 
 t.test('a deleted topic is called so, and a long id is cut in the list', async t => {
