@@ -420,7 +420,8 @@ class Reactor {
 
   async #makeVotes (): Promise<Actor> {
     const folder = join(this.#config.dataDir, 'meta')
-    return new Votes(await HardStateStore.open(this.#ports.disk, folder), async () => await spendReserve(this.#ports.disk, folder))
+    const store = await HardStateStore.open(this.#ports.disk, folder)
+    return new Votes(store, async () => await spendReserve(this.#ports.disk, folder), controllerId(this.#context.threads))
   }
 
   async #makeController (): Promise<Actor> {

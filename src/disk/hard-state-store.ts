@@ -31,7 +31,7 @@ interface Waiting {
 
 const headBytes = 8
 const fixedBytes = 8
-const compactBytesMin = 65536
+const compactBytesMin = 4096
 
 function encodeEntry (group: string, state: HardState): Uint8Array {
   const name = new TextEncoder().encode(group)
@@ -115,6 +115,24 @@ export class HardStateStore {
     return this.#states.get(group)
   }
 
+  /** The groups that have a state. */
+  groups (): IteratorObject<string> {
+    return this.#states.keys()
+  }
+
+  /** Drops groups that will never run again. The next opening may still find them, unless the file was rewritten. */
+  forget (groups: Iterable<string>): void {
+    for (const group of groups) {
+      const state = this.#states.get(group)
+      if (this.#states.delete(group)) this.#liveBytes -= encodeEntry(group, state!).length
+    }
+    if (this.#isMostlyOutdated && !this.#closed) this.#writing ??= this.#write()
+  }
+
+  get #isMostlyOutdated (): boolean {
+    return this.#size > compactBytesMin && this.#size > 4 * this.#liveBytes
+  }
+
   /**
    * Saves the state; `saved` is called, never within this call, when it is on disk. Calls of one group are applied in order.
    * At most one call per group is open at a time, so the waiting is bounded by the number of groups.
@@ -133,7 +151,7 @@ export class HardStateStore {
   }
 
   async #write (): Promise<void> {
-    while (this.#waiting.length > 0) {
+    do {
       const group = this.#waiting
       this.#waiting = []
       let failure: Error | undefined
@@ -144,14 +162,14 @@ export class HardStateStore {
         this.#mustRewrite = true
       }
       for (const { saved } of group) saved(failure)
-    }
+    } while (this.#waiting.length > 0 || (this.#isMostlyOutdated && !this.#mustRewrite))
     this.#writing = undefined
   }
 
   async #writeGroup (group: readonly Waiting[]): Promise<void> {
     const entries = group.map(one => encodeEntry(one.group, one.state))
     const bytes = Buffer.concat(entries)
-    if (this.#mustRewrite || (this.#size > compactBytesMin && this.#size > 4 * this.#liveBytes)) {
+    if (this.#mustRewrite || this.#isMostlyOutdated) {
       await this.#rewrite(group)
     } else {
       await writeAt(this.#file, [bytes], this.#size, true)

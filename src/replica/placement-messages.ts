@@ -1,6 +1,6 @@
 /** What the controller of a broker and the placed replicas there say to each other: who is to be in a partition's group, who is to lead it, who does. */
 import type { Message } from '../base/effect.ts'
-import type { MemberId, PartitionIndex, Term, TopicId } from '../base/ids.ts'
+import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/ids.ts'
 
 /** To the controller of its broker, from a replica that starts: what it was made from may be of long ago. Answered with what is meant now. */
 export interface PartitionStarted extends Message {
@@ -62,3 +62,16 @@ export interface LeaderElected extends Message {
 
 /** What a placed replica is told. */
 export type PlacementMessage = PartitionAssigned | TransferLeader | TakeLead | AnnounceLeader
+
+/** A topic was deleted: the receiver drops what it keeps for it. Not answered. */
+export interface ForgetTopic extends Message {
+  readonly kind: 'forget-topic'
+  readonly id: TopicId
+}
+
+/** To the controller of this broker, which answers with {@link ForgetTopic} for each of the topics that was deleted. */
+export interface CheckTopics extends Message {
+  readonly kind: 'check-topics'
+  readonly actor: ActorId
+  readonly ids: readonly TopicId[]
+}

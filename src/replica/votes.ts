@@ -1,13 +1,15 @@
 /**
  * The keeper of Raft votes: the terms and votes of all this node's groups, in one store with one writer, so that a group
  * keeps its word wherever it runs. Votes of many groups become durable with one write; nobody is answered before that.
+ * Votes of deleted topics are dropped, as their ids never return. Those of partitions that moved away stay.
  */
 import type { Message, Post } from '../base/effect.ts'
-import type { RaftGroupKey, MemberId, Term } from '../base/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/ids.ts'
 import { isDiskFull } from '../disk/disk.ts'
 import type { HardStateStore } from '../disk/hard-state-store.ts'
 import { nobody } from '../raft/configuration.ts'
 import type { Actor, Outbox } from '../runtime/actor.ts'
+import type { CheckTopics, ForgetTopic } from './placement-messages.ts'
 import type { SaveVote, VotesRequest, VoteRead, VoteSaved } from './vote-messages.ts'
 
 interface VoteWritten extends Message {
@@ -16,19 +18,39 @@ interface VoteWritten extends Message {
   readonly saved: boolean
 }
 
-export class Votes implements Actor<VotesRequest | VoteWritten> {
+interface VotesCheck extends Message { readonly kind: 'votes-check' }
+const votesCheck: VotesCheck = { kind: 'votes-check' }
+/** How often the controller is asked which topics were deleted. */
+const checkMs = 60_000
+
+type VotesMessage = VotesRequest | VoteWritten | VotesCheck | ForgetTopic
+
+const topicOf = (group: string): TopicId => group.slice(0, group.lastIndexOf('-')) as TopicId
+
+export class Votes implements Actor<VotesMessage> {
   readonly #store: HardStateStore
   readonly #spendReserve: () => Promise<void>
+  readonly #controller: ActorId | undefined
+  /** The groups of each topic at the last check. */
+  #checked = new Map<TopicId, string[]>()
   /** Groups with something on its way to the disk: the newest of it, and how much that is. */
   readonly #open = new Map<RaftGroupKey, { newest: SaveVote, count: number }>()
 
-  /** @param spendReserve  frees disk space that is kept for this */
-  constructor (store: HardStateStore, spendReserve: () => Promise<void>) {
+  /**
+   * @param spendReserve  frees disk space that is kept for this
+   * @param controller    knows which topics were deleted; left out: all votes stay
+   */
+  constructor (store: HardStateStore, spendReserve: () => Promise<void>, controller?: ActorId) {
     this.#store = store
     this.#spendReserve = spendReserve
+    this.#controller = controller
   }
 
-  receive (message: VotesRequest | VoteWritten, out: Outbox): void {
+  started (out: Outbox): void {
+    if (this.#controller !== undefined) out.timer(checkMs, votesCheck)
+  }
+
+  receive (message: VotesMessage, out: Outbox): void {
     switch (message.kind) {
       case 'read-vote': {
         const { replyTo, correlation, group } = message
@@ -46,6 +68,14 @@ export class Votes implements Actor<VotesRequest | VoteWritten> {
             )
           }
         })
+        break
+      case 'votes-check':
+        this.#checked = Map.groupBy(this.#store.groups(), topicOf)
+        out.tell<CheckTopics>(this.#controller!, { kind: 'check-topics', actor: out.self, ids: [...this.#checked.keys()] })
+        out.timer(checkMs, votesCheck)
+        break
+      case 'forget-topic':
+        out.effect({ run: () => this.#store.forget(this.#checked.get(message.id) ?? []) })
         break
       case 'vote-written': {
         const { replyTo, correlation, group, term, vote } = message.request

@@ -1,9 +1,13 @@
 /** Terms and votes on their way to the disk: in order, also when the disk is full and some are tried again. */
 import t from 'tap'
+import { tellDeleted } from '../../src/actors/controller/group-topics.ts'
+import { MetadataState } from '../../src/actors/controller/metadata/state.ts'
+import { metadataGroupKey } from '../../src/actors/controller/options.ts'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/ids.ts'
+import type { ActorId, TopicId } from '../../src/base/ids.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
+import type { CheckTopics } from '../../src/replica/placement-messages.ts'
 import { Votes } from '../../src/replica/votes.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -11,15 +15,22 @@ import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 
 const votesId = 1 as ActorId
 const askerId = 2 as ActorId
+const controllerId = 3 as ActorId
 
 async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async () => {}) {
   const scheduler = new VirtualScheduler()
   const disk = new FaultyDisk({ chance: seededChance(1), schedule: (delayMs, work) => { scheduler.later(delayMs, work) }, delayMs: () => 1 })
   const system = new ActorSystem({ scheduler })
   const answers: Array<Record<string, unknown>> = []
+  const metadata = new MetadataState([])
+  metadata.apply({ kind: 'topic-created', name: 'g', id: 'g' as TopicId, partitions: 1, replicas: 1, config: {} })
+  const controller = { isCurrent: true }
   const started = [
-    system.start(votesId, async () => new Votes(await HardStateStore.open(disk, '/data/meta'), async () => await spendReserve(disk))),
-    system.start(askerId, async () => ({ receive: message => { answers.push(message as unknown as Record<string, unknown>) } }))
+    system.start(votesId, async () => new Votes(await HardStateStore.open(disk, '/data/meta'), async () => await spendReserve(disk), controllerId)),
+    system.start(askerId, async () => ({ receive: message => { answers.push(message as unknown as Record<string, unknown>) } })),
+    system.start(controllerId, async () => ({
+      receive: (message, out) => tellDeleted(message as CheckTopics, metadata, done => done(controller.isCurrent, out))
+    }))
   ]
   await scheduler.advance(20)
   await Promise.all(started)
@@ -27,6 +38,7 @@ async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async 
     scheduler,
     disk,
     answers,
+    controller,
     save: (correlation: number, term: number, vote: number, group = 'g-0') =>
       system.tell(votesId, { kind: 'save-vote', replyTo: askerId, correlation, group, term, vote } as unknown as Message),
     read: (correlation: number, group = 'g-0') => system.tell(votesId, { kind: 'read-vote', replyTo: askerId, correlation, group } as unknown as Message),
@@ -104,4 +116,19 @@ t.test('what is tried again on a full disk never undoes what came after it', asy
   await scheduler.advance(20)
   t.match(answers[1], { correlation: 1, saved: false })
   t.same(await found(), { term: 6, vote: 2 })
+})
+
+t.test('votes of deleted topics are dropped, once the metadata is known to be current', async t => {
+  const { scheduler, disk, controller, save, found } = await setUp()
+  const bytes = (): number => disk.peek('/data/meta/hard-state').length
+  save(1, 5, 3)
+  save(2, 6, 3, metadataGroupKey)
+  for (let index = 0; index < 500; index++) save(3 + index, 1, 1, `deleted${index % 50}-${index}`)
+  controller.isCurrent = false
+  await scheduler.advance(61_000)
+  t.ok(bytes() > 10_000)
+  controller.isCurrent = true
+  await scheduler.advance(61_000)
+  t.ok(bytes() <= 4096)
+  t.same([await found(), await found(metadataGroupKey)], [{ term: 5, vote: 3 }, { term: 6, vote: 3 }])
 })

@@ -5,6 +5,7 @@
  * `errorCode` is a number of `ErrorCode`, 0 for none. Topics are named by id: a name may pass to another topic.
  */
 import type { ActorId, TopicId } from '../../base/ids.ts'
+import type { CheckTopics, ForgetTopic } from '../../replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'
 import type { GroupChanged } from './group-entry.ts'
@@ -198,18 +199,7 @@ export interface CommittedGroup {
   readonly topics: ReadonlyArray<{ readonly id: TopicId, readonly offsets: ReadonlyArray<readonly [partition: number, offset: number]> }>
 }
 
-/** A topic is gone, and its committed offsets with it. Not answered. */
-export interface ForgetTopic extends Message {
-  readonly kind: 'forget-topic'
-  readonly id: TopicId
-}
-
-/** To the controller of this broker: the topics that groups have offsets in. It answers with {@link ForgetTopic} for each that was deleted. */
-export interface CheckTopics extends Message {
-  readonly kind: 'check-topics'
-  readonly actor: ActorId
-  readonly ids: readonly TopicId[]
-}
+export type { CheckTopics, ForgetTopic }
 
 /** To the controller of this broker: the names of these topics. It answers with {@link TopicsNamed}. */
 export interface NameTopics extends Message {
