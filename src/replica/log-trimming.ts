@@ -6,7 +6,7 @@
  *  while it is written   [ older snapshot … ][ newer snapshot … ][ … ]   what lies below the older one is removed
  *  quiet and oversized                          one snapshot, twice [ ]  everything is removed
  * ```
- * The second case follows a burst, a state that has shrunk, or a segment of an earlier version that grew to a gigabyte.
+ * The second case follows a burst, weeks of light use, a state that has shrunk, or an earlier version's large segment.
  */
 import type { Offset } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
@@ -22,7 +22,7 @@ export interface CompactionLimits {
 
 export interface TrimmingOptions {
   readonly replica: Replica
-  readonly entries: { readonly appliedEnd: Offset, readonly restoredBytes: number }
+  readonly entries: { readonly appliedEnd: Offset, readonly end: Offset, readonly restoredBytes: number }
   /** The log grows by so much, and by four times the last snapshot, from one to the next. */
   readonly snapshotBytesMin?: number
   /** In place of that. */
@@ -30,10 +30,13 @@ export interface TrimmingOptions {
 }
 
 const snapshotBytesMin = 256 << 10
-/** A log that is written steadily holds up to three intervals between snapshots. */
-const intervalsMax = 4
-/** Measuring the state means encoding it, so a state that may have shrunk is measured at most this often. */
-const measureEveryMs = 5 * 60_000
+/** After a burst, a quiet log is emptied at once. One that is written steadily holds up to three intervals. */
+const burstIntervals = 4
+/** Smaller logs are reviewed at most this often, because measuring the state means encoding it. */
+const reviewEveryMs = 5 * 60_000
+/** A review empties files that take more than this many times the state, and more than this share of an interval. */
+const reviewFactor = 8
+const reviewShare = 1 / 32
 
 interface Snapshot {
   readonly offset: Offset
@@ -52,8 +55,10 @@ export class LogTrimming {
   /** Appended since the last snapshot. */
   #bytesSince: number
   #snapshotBytes: number
-  /** The size of the state as of an offset, and when that was measured. */
-  #measured = { bytes: 0, offset: -1, atMs: -Infinity }
+  /** Where the log ended at the last review, when that was, and the size of the state then. */
+  #reviewed = { end: -1, atMs: -Infinity, stateBytes: 0 }
+  /** The last review found the log far larger than the state. */
+  #isOversized = false
   /** Where the log ended in the previous round. */
   #endSeen = -1
 
@@ -69,7 +74,11 @@ export class LogTrimming {
 
   /** Whether {@link trim} has work to do even if nothing more is appended. */
   get isPending (): boolean {
-    return this.#snapshot !== undefined || this.#isOversized(this.#measured.bytes) || this.#mayHaveShrunk
+    if (this.#snapshot !== undefined) return true
+    // A follower whose log ends with Raft's own batches waits for the next entry, which starts the rounds again.
+    const { log, role } = this.#replica
+    const canEmpty = this.#options.entries.end === log.logEndOffset || role === 'leader'
+    return this.#isOversized ? canEmpty : this.#needsReview
   }
 
   appended (bytes: number): void {
@@ -89,7 +98,7 @@ export class LogTrimming {
     this.#endSeen = end
     if (this.#snapshot?.isFinal === false && this.#snapshot.offset <= log.snapshotOffset) this.#snapshot = undefined
     if (this.#snapshot === undefined && isQuiet) this.#maybeTakeFinal(out, now)
-    if (this.#snapshot === undefined && this.#isDue) this.#take(this.#measure(now), false, out)
+    if (this.#snapshot === undefined && this.#isDue) this.#take(false, out)
     const snapshot = this.#snapshot
     if (snapshot?.isFinal === true && snapshot.offset <= log.snapshotOffset) this.#removeBelow(snapshot, out)
     else log.checkpoint(out, snapshot !== undefined && snapshot.offset <= log.durableEndOffset ? snapshot : undefined)
@@ -110,36 +119,34 @@ export class LogTrimming {
 
   #intervalBytes (stateBytes: number): number { return Math.max(this.#bytesMin, 4 * stateBytes) }
 
-  #isOversized (stateBytes: number): boolean {
-    return this.#replica.log.bytes + this.#snapshotBytes > intervalsMax * this.#intervalBytes(stateBytes)
-  }
+  get #storedBytes (): number { return this.#replica.log.bytes + this.#snapshotBytes }
 
-  get #mayHaveShrunk (): boolean {
-    return this.#measured.offset !== this.#options.entries.appliedEnd && this.#isOversized(0)
+  get #isAllApplied (): boolean { return this.#options.entries.appliedEnd === this.#replica.log.logEndOffset }
+
+  get #needsReview (): boolean {
+    return this.#reviewed.end !== this.#replica.log.logEndOffset && this.#storedBytes > reviewShare * this.#bytesMin
   }
 
   #maybeTakeFinal (out: Outbox, now: number): void {
-    const { bytes, atMs } = this.#measured
-    const isWorthMeasuring = this.#mayHaveShrunk && now - atMs >= measureEveryMs
-    const isAllApplied = this.#options.entries.appliedEnd === this.#replica.log.logEndOffset
-    if (!isWorthMeasuring && !this.#isOversized(bytes)) return
-    const state = isWorthMeasuring || isAllApplied ? this.#measure(now) : undefined
-    if (!this.#isOversized(this.#measured.bytes)) return
-    if (isAllApplied) this.#take(state!, true, out)
+    const burstBytes = burstIntervals * this.#intervalBytes(Math.max(this.#snapshotBytes, this.#reviewed.stateBytes))
+    const isDue = this.#storedBytes > burstBytes || now - this.#reviewed.atMs >= reviewEveryMs
+    if (!this.#isOversized && this.#needsReview && isDue) {
+      const stateBytes = this.#replica.snapshot().length
+      this.#reviewed = { end: this.#replica.log.logEndOffset, atMs: now, stateBytes }
+      this.#isOversized = this.#storedBytes > reviewFactor * stateBytes
+    }
+    if (!this.#isOversized) return
+    if (this.#isAllApplied) this.#take(true, out)
     else this.#applyAll(out)
   }
 
-  #measure (now: number): Uint8Array {
+  #take (isFinal: boolean, out: Outbox): void {
     const bytes = this.#replica.snapshot()
-    this.#measured = { bytes: bytes.length, offset: this.#options.entries.appliedEnd, atMs: now }
-    return bytes
-  }
-
-  #take (bytes: Uint8Array, isFinal: boolean, out: Outbox): void {
     const { log } = this.#replica
     this.#snapshot = { offset: this.#options.entries.appliedEnd, bytes, isFinal }
     this.#snapshotBytes = bytes.length
     this.#bytesSince = 0
+    this.#isOversized = false
     // Snapshots by the number of entries can be very frequent, and must not make a file each.
     if (isFinal || log.segments.at(-1)!.size >= this.#bytesMin / 4) log.endSegment(out)
   }

@@ -151,6 +151,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     while (this.#reads.length > 0 && this.#reads[0]!.round <= this.#replica.confirmedRound) this.#tell(this.#reads.shift()!.current, true, out)
     if (this.#term === 0 && role === 'leader' && this.#replica.established && this.#entries.pendingCount === 0 && this.#mayLead) {
       this.#term = term
+      if (this.#trimming.isPending) this.#keepUp(out)
       this.#options.led(out, now)
     }
   }

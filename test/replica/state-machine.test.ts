@@ -217,6 +217,18 @@ for (const compaction of [undefined, { changesMax: 1000, overhead: 1000 }]) {
   })
 }
 
+t.test('a log that is used lightly is emptied long before a snapshot is due', async t => {
+  const sum = new Sum({ snapshotBytesMin: 256 << 10 }, { ...largeSegments, initial: [1] })
+  const { cluster } = sum
+  const node = await sum.deciding()
+  for (let i = 0; i < 600; i++) {
+    sum.add(node, 'a', i)
+    await cluster.run(5000)
+  }
+  t.ok(node.log.bytes < 16_000, `${node.log.bytes} bytes`)
+  await cluster.close()
+})
+
 t.test('the files of a state that has shrunk shrink too', async t => {
   const sum = new Sum({}, { ...largeSegments, initial: [1] })
   const { cluster } = sum
