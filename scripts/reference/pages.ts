@@ -6,7 +6,7 @@ import { type Link, typeSection } from './type-markdown.ts'
 
 export const folder = 'docs/reference'
 /** What programs import, and the file behind it. */
-export const modules = { ringmq: 'src/index.ts', 'ringmq/jobs': 'src/jobs/index.ts' } as const
+export const modules = { ringmq: 'src/index.ts', 'ringmq/client': 'src/client/index.ts', 'ringmq/jobs': 'src/jobs/index.ts' } as const
 
 interface Topic {
   readonly title: string
@@ -34,7 +34,7 @@ const topics: Readonly<Record<string, Topic>> = {
     about: 'They read messages, as members of a group or, as a reader, alone. [sdk.md](../sdk.md#consumers) is the guide, and [retries.md](../retries.md) the one for messages that fail.',
     types: [
       'Consumer', 'ConsumerOptions', 'TransactionalConsumer', 'TransactionalConsumerOptions', 'RetryingConsumer', 'RetryingConsumerOptions', 'GroupOptions',
-      'DeadLetters', 'DeadLettersOptions', 'Reader', 'ReaderOptions'
+      'DeadLetters', 'DeadLettersOptions', 'Reader', 'ReaderOptions', 'GroupConsumer'
     ]
   },
   admin: {
@@ -60,6 +60,16 @@ const topics: Readonly<Record<string, Topic>> = {
 }
 
 const note = '<!-- npm run docs:reference writes this page from the comments in src -->'
+
+/** Returns the types that public signatures mention, but that no module exports. */
+export function unexportedTypes (): string[] {
+  const types = new PublicTypes(modules)
+  try {
+    return [...place(types).keys()].filter(name => !types.exports.has(name))
+  } finally {
+    types.close()
+  }
+}
 
 /** Returns the text of each page, by its path. @throws Error  an export has no page, or a type or method no comment */
 export function referencePages (): Map<string, string> {
@@ -102,7 +112,7 @@ function contents (placed: Placed, exports: ReadonlyMap<string, readonly string[
   return [
     '# Reference of the SDK',
     note,
-    'Every class, function, option and type that programs can use. The guides begin at [sdk.md](../sdk.md). Names without a module belong to other types, and need no import.',
+    'Every class, function, option and type that programs can use. The guides begin at [sdk.md](../sdk.md).',
     ['| page | content |', '|---|---|', ...Object.entries(topics).map(([page, { title, about }]) => `| [${title}](${page}.md) | ${about} |`)].join('\n'),
     '## All names',
     [

@@ -105,6 +105,7 @@ export const ErrorCode = {
 } as const
 
 export type ErrorCode = typeof ErrorCode[keyof typeof ErrorCode]
+/** Kafka's name for an error of a broker. */
 export type ErrorName = keyof typeof ErrorCode
 
 const retriable = new Set<number>([

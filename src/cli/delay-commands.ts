@@ -4,6 +4,7 @@ import { delayLevels } from '../base/delay-levels.ts'
 import { partitionTotals, type PartitionTotals } from '../client/delayed-list.ts'
 import type { DelayedMessage, MessageName } from '../client/delayed-message.ts'
 import { type DelayLevel, DelayedProducer } from '../client/delayed-producer.ts'
+import { LazyParts } from '../client/lazy-parts.ts'
 import { parseMessageId } from '../client/message-id.ts'
 import { clientOn } from '../client/open-client.ts'
 import type { TopicRouter } from '../client/topic-router.ts'
@@ -34,7 +35,7 @@ const usualCount = 100
 async function open ({ cluster }: Session): Promise<Opened> {
   await cluster.brokers()
   const { delayed, router } = clientOn(cluster)
-  return { producer: new DelayedProducer(async () => delayed), router }
+  return { producer: new DelayedProducer(new LazyParts(async () => delayed)), router }
 }
 
 export async function sendDelayed (session: Session, flags: DelayFlags): Promise<void> {

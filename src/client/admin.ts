@@ -1,5 +1,6 @@
 /** Makes, changes and shows topics and consumer groups. This is what programs use; the modules that do the work are loaded by the first call. */
 import { leadingBroker } from '../base/thread-node.ts'
+import { withoutUnit } from '../base/topic-config.ts'
 import { optionsProblem, topicProblem } from './arguments.ts'
 import type { PartitionInfo } from './cluster.ts'
 import { ConnectionError } from './connection-error.ts'
@@ -7,6 +8,7 @@ import { retrying } from './deadlines.ts'
 import { invalidArgument } from './error.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { OpenClient } from './open-client.ts'
+import { warnOnce } from './warnings.ts'
 
 /** What `admin.createTopic` makes. */
 export interface NewTopic {
@@ -15,7 +17,7 @@ export interface NewTopic {
   readonly partitions?: number | undefined
   /** Copies of each partition, each on another broker; the broker's `default_replication_factor` by default. */
   readonly replicas?: number | undefined
-  /** Settings of the topic, such as `{ 'retention.ms': '86400000' }`. */
+  /** Settings of the topic, such as `{ 'retention.ms': '7d' }`. Durations and sizes may have units. */
   readonly config?: Readonly<Record<string, string>> | undefined
 }
 
@@ -74,7 +76,7 @@ export class Admin {
     const { name, partitions = -1, replicas = -1, config = {} } = topic
     for (const [what, count] of Object.entries({ partitions, replicas })) if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
     await this.#run(async ({ router: { cluster } }) => {
-      await cluster.createTopic(name, partitions, replicas, Object.entries(config).map(([name, value]) => ({ name, value: String(value) })))
+      await cluster.createTopic(name, partitions, replicas, Object.entries(config).map(([name, value]) => setting(name, value)))
       await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(name)))
     })
   }
@@ -133,7 +135,7 @@ export class Admin {
    */
   async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
     if (typeof config !== 'object' || config === null) throw invalidArgument('config', config, "an object such as { 'retention.ms': '86400000' }")
-    await this.#ofTopic(name, async ({ router: { cluster } }) => await cluster.alterTopicSettings(name, Object.entries(config).map(([name, value]) => ({ name, value }))))
+    await this.#ofTopic(name, async ({ router: { cluster } }) => await cluster.alterTopicSettings(name, Object.entries(config).map(([name, value]) => value === null ? { name, value } : setting(name, value))))
   }
 
   /**
@@ -210,6 +212,10 @@ export class Admin {
 function requireTopic (name: string): void {
   const problem = topicProblem(name)
   if (problem !== undefined) throw problem
+}
+
+function setting (name: string, value: string): { name: string, value: string } {
+  return { name, value: withoutUnit(name, String(value), warnOnce) }
 }
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0

@@ -1,21 +1,37 @@
 /** What programs give to the calls of a client, and how wrong values are told. */
 import { suggestion } from '../base/nearest.ts'
-import { parseDuration, timeMsMin } from '../base/units.ts'
+import { durationWarning, parseDuration, timeMsMin } from '../base/units.ts'
 import { invalidArgument, RingMQError } from './error.ts'
+import { warnOnce } from './warnings.ts'
+
+/** Text, which is sent as UTF-8, or bytes. */
+export type Bytes = string | Uint8Array
+
+/** The value of a header. A list repeats the header, once for each element. */
+export type HeaderValue = Bytes | null | ReadonlyArray<Bytes | null>
 
 /** A message to send. */
-export interface ProduceMessage {
+export interface ProduceMessage<Key = Bytes, Value = Bytes> {
   readonly topic: string
   /** Text, bytes or null; `JSON.stringify` makes text of an object. */
-  readonly value: string | Uint8Array | null
+  readonly value: Value | null
   /** Messages with the same key go to the same partition. */
-  readonly key?: string | Uint8Array | null | undefined
+  readonly key?: Key | null | undefined
   /** Values by name, such as `{ source: 'web' }`. */
-  readonly headers?: Readonly<Record<string, string | Uint8Array | null>> | undefined
+  readonly headers?: Readonly<Record<string, HeaderValue>> | undefined
+  /** The number of the partition; by default the producer chooses it. */
+  readonly partition?: number | undefined
+  /** The time of the message; now by default. */
+  readonly timestamp?: Moment | undefined
 }
 
-/** Milliseconds, or text such as `'90s'`. */
-export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
+/** Milliseconds, or text such as `'90s'`, `'1h 30m'`, `'30 minutes'` or `'PT1H'`. */
+export type Duration = number | `${number}${DurationUnit}` | `${number}${string}${DurationUnit}` | `P${string}`
+
+/** The last word of a duration. */
+export type DurationUnit =
+  | 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
+  | `${'millisecond' | 'second' | 'sec' | 'minute' | 'min' | 'hour' | 'hr' | 'day' | 'week'}${'' | 's'}`
 
 /** A date, or milliseconds since 1970. */
 export type Moment = Date | number
@@ -31,6 +47,8 @@ export const allowedDuration = "milliseconds, or a text such as '500ms', '90s', 
 /** Undefined if it is none. */
 export function durationMs (duration: Duration): number | undefined {
   const ms = parseDuration(typeof duration === 'string' && !/[a-z]$/i.test(duration) ? undefined : duration)
+  const warning = durationWarning(duration)
+  if (warning !== undefined) warnOnce(warning)
   return ms === undefined || !Number.isSafeInteger(ms) ? undefined : ms
 }
 
@@ -68,10 +86,16 @@ export function messageProblem (message: ProduceMessage): RingMQError | undefine
 
 function headersProblem (headers: NonNullable<ProduceMessage['headers']>): RingMQError | undefined {
   if (typeof headers !== 'object' || headers === null) return invalidArgument('headers', headers, 'an object with the value of each header')
-  const wrong = Object.keys(headers).find(name => headers[name] !== null && !isBytes(headers[name]))
-  return wrong === undefined ? undefined : invalidArgument(`headers.${wrong}`, headers[wrong], 'text, a Uint8Array or null')
+  if (headers instanceof Map) warnOnce('headers in a Map are not sent: pass Object.fromEntries(headers)')
+  for (const name of Object.keys(headers)) {
+    const value = headers[name]
+    if (isHeader(value) || (Array.isArray(value) && value.every(isHeader))) continue
+    return invalidArgument(`headers.${name}`, value, 'text, a Uint8Array or null, or a list of those')
+  }
+  return undefined
 }
 
+const isHeader = (value: unknown): boolean => value === null || isBytes(value)
 const isBytes = (value: unknown): boolean => typeof value === 'string' || value instanceof Uint8Array
 
 export function topicProblem (topic: unknown): RingMQError | undefined {

@@ -12,6 +12,7 @@ import { batchHeaderBytes, batchMagic, batchPrefixBytes } from '../record/record
 import { readRecords } from '../record/records.ts'
 import { varintLength, writeVarint } from '../record/varint.ts'
 import type { ProducerIdentity } from './cluster.ts'
+import { RingMQError } from './error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchSettings } from './producer-options.ts'
 
@@ -92,7 +93,7 @@ export class BatchBuilder {
   finish (codec: Codec, producer: ProducerIdentity | undefined, baseSequence: number, isTransactional = false): Buffer {
     let batch = this.#bytes.subarray(0, this.#at)
     if (codec !== 0) {
-      const packed = compress(codec, this.#bytes.subarray(batchHeaderBytes, this.#at))
+      const packed = pack(codec, this.#bytes.subarray(batchHeaderBytes, this.#at))
       batch = Buffer.allocUnsafeSlow(batchHeaderBytes + packed.length)
       batch.set(packed, batchHeaderBytes)
     }
@@ -131,6 +132,14 @@ export class BatchBuilder {
   }
 
   #varint (value: number): void { this.#at = writeVarint(value, this.#bytes, this.#at) }
+}
+
+function pack (codec: Codec, bytes: Uint8Array): Uint8Array {
+  try {
+    return compress(codec, bytes)
+  } catch (cause) {
+    throw new RingMQError('INVALID_CONFIG', `a batch cannot be compressed: ${(cause as Error).message}`, { cause })
+  }
 }
 
 /** @param length  -1: null */

@@ -65,13 +65,23 @@ export class Cluster {
   readonly #connections = new Map<string, Connection>()
   /** Those of one caller each. */
   #apart: Connection[] = []
-  #closed = false
+  readonly #closed = new AbortController()
 
   constructor (options: ClusterOptions) {
     this.timeoutMs = options.timeoutMs
     this.answerMs = options.answerMs ?? options.timeoutMs
     this.clientId = options.clientId ?? defaultClientId
     this.#bootstrap = options.brokers
+  }
+
+  /** Aborted, with a {@link ClosedError}, by {@link close}. */
+  get closed (): AbortSignal {
+    return this.#closed.signal
+  }
+
+  /** The first broker that the program has named. */
+  get address (): HostPort {
+    return this.#bootstrap[0]!
   }
 
   /** The same cluster, by connections of its own. @param answerMsMax  they do not wait longer for an answer */
@@ -109,7 +119,7 @@ export class Cluster {
    * @param answerMs  0: it may answer at any time
    */
   async openTo (node: number, answerMs = this.answerMs): Promise<Connection> {
-    if (this.#closed) throw new ClosedError()
+    this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
     return await this.#openApart(address, { silenceMs: answerMs, node: namedAs })
   }
@@ -133,7 +143,7 @@ export class Cluster {
   }
 
   async #openApart (address: HostPort, options: ConnectionOptions): Promise<Connection> {
-    if (this.#closed) throw new ClosedError()
+    this.closed.throwIfAborted()
     const connection = new Connection(address, { ...options, clientId: this.clientId })
     this.#apart = this.#apart.filter(({ isOpen }) => isOpen).concat(connection)
     return await connection.opened()
@@ -152,7 +162,7 @@ export class Cluster {
   }
 
   #connect (address: HostPort, node?: number): Promise<Connection> {
-    if (this.#closed) return Promise.reject(new ClosedError())
+    if (this.closed.aborted) return Promise.reject(new ClosedError())
     const name = formatAddress(address)
     let connection = this.#connections.get(name)
     if (connection === undefined || !connection.isOpen) {
@@ -277,7 +287,7 @@ export class Cluster {
 
   /** Closes all connections at once. Waiting requests fail with a {@link ClosedError}. */
   close (): void {
-    this.#closed = true
+    this.#closed.abort(new ClosedError())
     for (const connection of [...this.#connections.values(), ...this.#apart]) connection.close()
   }
 }

@@ -49,8 +49,8 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
   async run (work: PortionWorker, options: CallOptions = {}): Promise<void> {
     checkCall(work, options)
     const size = this.#portionSize()
-    const tracedWork = traced(this.options.group, work)
-    await this.consume(options, async ({ consume, works }, signals) => {
+    await this.consume(options, async ({ consume, works, router }, signals) => {
+      const tracedWork = traced(this.options.group, work, router.cluster)
       await consume(this.options, reading => new works.PortionWork(reading, size, tracedWork), signals)
     })
   }
@@ -67,8 +67,8 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
     requireWhole('concurrency', concurrency, 1)
     if (orderBy !== 'partition' && orderBy !== 'key') throw invalidArgument('orderBy', orderBy, 'partition or key')
     const order = { ...this.options, concurrency, orderBy }
-    const tracedWork = traced(this.options.group, work)
-    await this.consume(options, async ({ consume, works }, signals) => {
+    await this.consume(options, async ({ consume, works, router }, signals) => {
+      const tracedWork = traced(this.options.group, work, router.cluster)
       await consume(this.options, reading => new works.OrderedWork(reading, order, tracedWork), signals)
     })
   }
@@ -128,11 +128,13 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
 
   /** @param graceMs  how long the program may take for what it was given, after a `close` without a timeout */
   #pull<T> (graceMs: number, messagesOf: (value: T) => readonly ConsumedMessage[], begin: (offer: Offer<T>, client: OpenClient) => BeginWork): Pull<T> {
+    let cluster: OpenClient['router']['cluster'] | undefined
     const pull: Pull<T> = new Pull(async (offer, signal) => {
       await this.consume({ signal, pulled: { graceMs, end: () => pull.end() } }, async (client, signals) => {
+        cluster = client.router.cluster
         await client.consume(this.options, begin(offer, client), signals)
       })
-    }, async (value, done) => await traced(this.options.group, async (_messages: readonly ConsumedMessage[]) => await done())(messagesOf(value)))
+    }, async (value, done) => await traced(this.options.group, async (_messages: readonly ConsumedMessage[]) => await done(), cluster)(messagesOf(value)))
     return pull
   }
 }

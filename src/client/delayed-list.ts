@@ -1,9 +1,11 @@
 /** Lists the pending messages of a topic: pages of all its partitions, put in the order in which they are due. */
 import { ErrorCode } from '../base/error-code.ts'
 import { delayedList } from '../protocol/apis/delayed-list.ts'
+import type { Admission } from './admission.ts'
 import { askPartition, type PartitionAnswer } from './ask-partition.ts'
 import { BrokerError } from './broker-error.ts'
-import type { DelayedMessage } from './delayed-message.ts'
+import { retrying } from './deadlines.ts'
+import type { DelayedMessage, DelayedStats } from './delayed-message.ts'
 import { describe, type PendingRow } from './delayed-messages.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
@@ -30,12 +32,77 @@ const listedMax = 10_000
 const pageMin = 10
 const pageMax = 1000
 
+/** The listings and counts of a client. Each step is a call that `close` waits for. */
+export class DelayedReports {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
+
+  constructor (router: TopicRouter, admission: Admission) {
+    this.#router = router
+    this.#admission = admission
+  }
+
+  async * list (name: string, range: DueRange): AsyncGenerator<DelayedMessage, void, undefined> {
+    const router = this.#router
+    let messages: ReturnType<typeof listDelayed> | undefined
+    for (;;) {
+      // The program may leave its loop at any message, so nothing is held between two of them.
+      const { done, value } = await this.#admit(async () => {
+        messages ??= listDelayed(router, router.get(name) ?? await router.find(name, false), range)
+        return await messages.next()
+      })
+      if (done === true) return
+      yield value
+    }
+  }
+
+  async stats (name: string | undefined): Promise<DelayedStats> {
+    return await this.#admit(async () => await delayedStats(this.#router, name))
+  }
+
+  async #admit<T> (work: () => Promise<T>): Promise<T> {
+    this.#admission.enter(0)
+    try {
+      return await work()
+    } finally {
+      this.#admission.leave(0)
+    }
+  }
+}
+
 /** Counts of each partition. */
 export async function partitionTotals (router: TopicRouter, topic: KnownTopic): Promise<PartitionTotals[]> {
   return await Promise.all(topic.partitions.map(async ({ index }) => {
     const { pending, pendingBytes, delivered, cancelled, failed, nextDueMs } = await ask(router, topic, index, { fromMs: 0, untilMs: -1 }, -1, 0)
     return { partition: index, pending, pendingBytes, delivered, cancelled, failed, nextDueMs }
   }))
+}
+
+/** Adds up the counts of a topic's partitions, or of those of all topics. */
+async function delayedStats (router: TopicRouter, name: string | undefined): Promise<DelayedStats> {
+  const { cluster } = router
+  const all = name !== undefined ? [] : await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
+  const totals: PartitionTotals[][] = []
+  for (const each of name === undefined ? all.filter(({ internal }) => !internal).map(({ name }) => name) : [name]) {
+    try {
+      totals.push(await partitionTotals(router, await router.find(each, false)))
+    } catch (error) {
+      // A topic that was deleted since the list was made has no messages.
+      if (name !== undefined || !(error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
+    }
+  }
+  const partitions = totals.flat()
+  const sum = (count: keyof PartitionTotals): number => partitions.reduce((sum, partition) => sum + partition[count], 0)
+  const nextDueMs = partitions.reduce((least, { nextDueMs }) => nextDueMs < 0 ? least : Math.min(least, nextDueMs), Infinity)
+  return {
+    total: sum('pending') + sum('delivered') + sum('cancelled'),
+    pending: sum('pending'),
+    pendingBytes: sum('pendingBytes'),
+    delivered: sum('delivered'),
+    cancelled: sum('cancelled'),
+    failed: sum('failed'),
+    nextDue: nextDueMs === Infinity ? null : new Date(nextDueMs)
+  }
 }
 
 export async function * listDelayed (router: TopicRouter, topic: KnownTopic, { fromMs, untilMs }: DueRange): AsyncGenerator<DelayedMessage, void, undefined> {

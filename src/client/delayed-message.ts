@@ -28,5 +28,21 @@ export interface DelayedMessage {
   readonly deliveredOffset: number | null
 }
 
+/** Counts of delayed messages. The counts of ended messages restart when a partition gets a new leader. */
+export interface DelayedStats {
+  /** The sum of `pending`, `delivered` and `cancelled`. */
+  readonly total: number
+  /** Messages that wait for their time. */
+  readonly pending: number
+  /** Their size, together with that of undecided half messages. */
+  readonly pendingBytes: number
+  readonly delivered: number
+  readonly cancelled: number
+  /** Attempts to deliver that have failed and are repeated. */
+  readonly failed: number
+  /** When the next message is due; null if none waits. */
+  readonly nextDue: Date | null
+}
+
 /** By the number on the wire. */
 export const stateNames = Object.keys(PendingStatus) as ReadonlyArray<keyof typeof PendingStatus>

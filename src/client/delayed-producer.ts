@@ -1,12 +1,16 @@
 /** What programs do with delayed messages. It checks what they give; the modules that do the work are loaded by the first call. */
 import { delayLevels } from '../base/delay-levels.ts'
-import { allowedDuration, allowedMoment, type CallOptions, type Duration, durationMs, messageProblem, type Moment, momentMs, optionsProblem, type ProduceMessage, requireMoment, topicProblem, unlessAborted } from './arguments.ts'
-import type { DelayedMessage, MessageName } from './delayed-message.ts'
-import type { DueRange } from './delayed-list.ts'
+import { allowedDuration, allowedMoment, type Bytes, type CallOptions, type Duration, durationMs, type Moment, momentMs, optionsProblem, type ProduceMessage, requireMoment, topicProblem, unlessAborted } from './arguments.ts'
+import type { DelayedMessage, DelayedStats, MessageName } from './delayed-message.ts'
+import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import type { Delay, DelayedWriter } from './delayed-writer.ts'
 import { invalidArgument, RingMQError } from './error.ts'
+import type { LazyParts } from './lazy-parts.ts'
 import { parseMessageId } from './message-id.ts'
+import { messageToSendProblem, namedPartition, produceFields } from './message-to-send.ts'
+import { type AnySerializers, checkSerializers, serialized } from './serializers.ts'
+import { warnOnce } from './warnings.ts'
 
 /** A usual delay, by its length or by its number from 1 to 18. */
 export type DelayLevel = typeof delayLevels[number] | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18
@@ -15,7 +19,7 @@ export type DelayLevel = typeof delayLevels[number] | 1 | 2 | 3 | 4 | 5 | 6 | 7 
 export interface DelayOptions extends CallOptions {
   /**
    * An id of your own, 1 to 255 bytes: while a message with this id is pending, another one is refused with the code `DUPLICATE_RESOURCE`.
-   * It chooses the partition, in place of the key.
+   * It chooses the partition, in place of the message's `key` and `partition`.
    */
   readonly ownId?: string | undefined
 }
@@ -29,21 +33,34 @@ export interface ListOptions extends CallOptions {
   readonly until?: Moment | undefined
 }
 
+/** Options of `delayedProducer.stats`. */
+export interface DelayedStatsOptions extends CallOptions {
+  /** All topics by default. */
+  readonly topic?: string | undefined
+}
+
 /** The parts that do the work. */
 export interface DelayedParts {
   readonly writer: DelayedWriter
   readonly messages: DelayedMessages
-  readonly list: (topic: string, range: DueRange) => AsyncGenerator<DelayedMessage, void, undefined>
+  readonly reports: DelayedReports
 }
 
 /** Sends messages that are delivered later, to any topic. Every failure is a `RingMQError`. */
-export class DelayedProducer {
-  readonly #load: () => Promise<DelayedParts>
-  #parts: DelayedParts | undefined
+export class DelayedProducer<Key = Bytes, Value = Bytes> {
+  readonly #parts: LazyParts<DelayedParts>
+  readonly #serializers: AnySerializers | undefined
 
   /** Programs get theirs from `client.delayedProducer()`. @internal */
-  constructor (load: () => Promise<DelayedParts>) {
-    this.#load = load
+  constructor (parts: LazyParts<DelayedParts>, serializers?: AnySerializers) {
+    this.#parts = parts
+    this.#serializers = serializers
+  }
+
+  /** Returns a producer that shares the batches of this one. @internal */
+  serializing<K, V> (serializers: AnySerializers | undefined): DelayedProducer<K, V> {
+    if (serializers === undefined) return this as DelayedProducer<never, never> as DelayedProducer<K, V>
+    return new DelayedProducer(this.#parts, checkSerializers(serializers))
   }
 
   /**
@@ -52,7 +69,7 @@ export class DelayedProducer {
    *
    * @example const { id } = await delayed.produceDelayed({ topic: 'orders', value: 'check payment' }, '30m')
    */
-  produceDelayed (message: ProduceMessage, level: DelayLevel, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayed (message: ProduceMessage<Key, Value>, level: DelayLevel, options?: DelayOptions): Promise<{ id: string }> {
     const number = typeof level === 'number' ? level : delayLevels.indexOf(level) + 1
     if (delayLevels[number - 1] === undefined) return Promise.reject(invalidArgument('level', level, `1 to 18, or one of ${delayLevels.join(', ')}; produceDelayedAfter takes any other delay`))
     return this.#put(message, 'ringmq-delay-level', number, options)
@@ -63,7 +80,7 @@ export class DelayedProducer {
    *
    * @example await delayed.produceDelayedAt({ topic: 'orders', value: 'happy new year' }, new Date('2027-01-01'))
    */
-  produceDelayedAt (message: ProduceMessage, at: Moment, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayedAt (message: ProduceMessage<Key, Value>, at: Moment, options?: DelayOptions): Promise<{ id: string }> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#put(message, 'ringmq-deliver-at', atMs, options)
@@ -74,14 +91,14 @@ export class DelayedProducer {
    *
    * @example await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
    */
-  produceDelayedAfter (message: ProduceMessage, delay: Duration, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayedAfter (message: ProduceMessage<Key, Value>, delay: Duration, options?: DelayOptions): Promise<{ id: string }> {
     const delayMs = durationMs(delay)
     if (delayMs === undefined) return Promise.reject(invalidArgument('delay', delay, allowedDuration))
     return this.#put(message, 'ringmq-delay-ms', delayMs, options)
   }
 
   /** The same as {@link produceDelayedAt}. */
-  sendDelayed (message: ProduceMessage, deliveryTime: Moment, options?: DelayOptions): Promise<{ id: string }> {
+  sendDelayed (message: ProduceMessage<Key, Value>, deliveryTime: Moment, options?: DelayOptions): Promise<{ id: string }> {
     return this.produceDelayedAt(message, deliveryTime, options)
   }
 
@@ -126,8 +143,7 @@ export class DelayedProducer {
     const problem = topicProblem(topic) ?? optionsProblem(options, listOptionNames)
     if (problem !== undefined) throw problem
     const range = { fromMs: from === undefined ? 0 : requireMoment('from', from), untilMs: until === undefined ? -1 : requireMoment('until', until) }
-    const { list } = this.#parts ??= await this.#load()
-    const messages = list(topic, range)
+    const messages = await unlessAborted(signal, () => this.#parts.use(async ({ reports }) => reports.list(topic, range)))
     for (;;) {
       const { done, value } = await unlessAborted(signal, () => messages.next())
       if (done === true) return
@@ -135,15 +151,38 @@ export class DelayedProducer {
     }
   }
 
+  /**
+   * Counts the delayed messages of a topic, or of all topics.
+   *
+   * @example const { pending, nextDue } = await delayed.stats({ topic: 'orders' })
+   */
+  async stats (options: DelayedStatsOptions = {}): Promise<DelayedStats> {
+    if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
+    const { topic, signal } = options
+    const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
+    if (problem !== undefined) throw problem
+    return await unlessAborted(signal, () => this.#parts.use(({ reports }) => reports.stats(topic)))
+  }
+
   /** Not an async function: there may be 100,000 of these a second, and each promise costs. */
-  #put (message: ProduceMessage, header: Delay['header'], value: number, options: DelayOptions | undefined): Promise<{ id: string }> {
+  #put (given: ProduceMessage<Key, Value>, header: Delay['header'], value: number, options: DelayOptions | undefined): Promise<{ id: string }> {
     const ownId = options?.ownId
-    const problem = messageProblem(message) ?? optionsProblem(options, delayOptionNames) ?? (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
+    let message: ProduceMessage
+    try {
+      message = serialized(given, this.#serializers)
+    } catch (problem) {
+      return Promise.reject(problem)
+    }
+    const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ?? (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
       ('ownId' in message ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options behind the delay') : undefined)
     if (problem !== undefined) return Promise.reject(problem)
+    if (ownId !== undefined && namedPartition(message, 'key') !== undefined) {
+      warnOnce('the partition of a delayed message with an ownId has no effect: the own id chooses the partition')
+    }
     const delay = { header, value, ownId }
-    if (this.#parts !== undefined && options?.signal === undefined) return this.#parts.writer.put(message, delay)
-    return unlessAborted(options?.signal, async () => await (this.#parts ??= await this.#load()).writer.put(message, delay))
+    const { loaded } = this.#parts
+    if (loaded !== undefined && options?.signal === undefined) return loaded.writer.put(message, delay)
+    return unlessAborted(options?.signal, () => this.#parts.use(({ writer }) => writer.put(message, delay)))
   }
 
   #ask (action: 'query' | 'cancel' | 'reschedule', name: MessageName, dueMs: number | undefined, options: CallOptions | undefined): Promise<DelayedMessage> {
@@ -151,14 +190,18 @@ export class DelayedProducer {
     if (place === undefined) return Promise.reject(invalidArgument('id', name, 'the id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: { topic, ownId }'))
     const problem = (typeof name === 'string' ? undefined : topicProblem(name?.topic) ?? ownIdProblem(name.ownId)) ?? optionsProblem(options, callOptionNames)
     if (problem !== undefined) return Promise.reject(problem)
-    if (this.#parts !== undefined && options?.signal === undefined) return this.#parts.messages.ask(action, place, dueMs)
-    return unlessAborted(options?.signal, async () => await (this.#parts ??= await this.#load()).messages.ask(action, place, dueMs))
+    const { loaded } = this.#parts
+    if (loaded !== undefined && options?.signal === undefined) return loaded.messages.ask(action, place, dueMs)
+    return unlessAborted(options?.signal, () => this.#parts.use(({ messages }) => messages.ask(action, place, dueMs)))
   }
 }
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 const delayOptionNames = ['ownId', 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
+const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
+/** A misplaced `ownId` is refused, so it needs no warning. */
+const delayedFields = [...produceFields, 'ownId']
 
 const ownIdBytesMax = 255
 

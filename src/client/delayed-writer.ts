@@ -4,6 +4,7 @@ import type { delayedProduce } from '../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../protocol/apis/half-prepare.ts'
 import { Codec } from '../record/compression.ts'
 import type { Admission } from './admission.ts'
+import type { ProduceMessage } from './arguments.ts'
 import { BatchBuilder } from './batch-builder.ts'
 import { BrokerError, topicError } from './broker-error.ts'
 import type { ProducerIdentity } from './cluster.ts'
@@ -13,17 +14,12 @@ import { RingMQError } from './error.ts'
 import { HeaderBlock } from './header-block.ts'
 import { Lane, Lanes, type Load } from './lane.ts'
 import { messageIdPrefix } from './message-id.ts'
+import { namedPartition, namedTimestamp, noSuchPartition } from './message-to-send.ts'
 import { askOwn } from './own-api.ts'
 import { PartitionChoice } from './partition-choice.ts'
+import type { Partitioner } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 import { traceSend, tracesSends } from './tracing.ts'
-
-export interface MessageToDelay {
-  readonly topic: string
-  readonly key?: string | Uint8Array | null | undefined
-  readonly value: string | Uint8Array | null
-  readonly headers?: Readonly<Record<string, string | Uint8Array | null>> | undefined
-}
 
 export interface Delay {
   /** The header that says when, and its value; that of a half message names its transaction. */
@@ -58,26 +54,41 @@ export class DelayedWriter {
   readonly #headers = new HeaderBlock()
   /** Undefined: the next batch needs a new one, as nobody knows which sequence numbers are taken. */
   #producer: Promise<ProducerIdentity> | undefined
-  readonly #choice = new PartitionChoice()
+  readonly #partitioner: Partitioner
+  readonly #choice: PartitionChoice
 
-  constructor (router: TopicRouter, admission: Admission, api: typeof delayedProduce | typeof halfPrepare) {
+  constructor (
+    router: TopicRouter,
+    admission: Admission,
+    api: typeof delayedProduce | typeof halfPrepare,
+    partitioner: Partitioner = 'key'
+  ) {
+    this.#partitioner = partitioner
+    this.#choice = new PartitionChoice(partitioner)
     this.#api = api
     this.#router = router
     this.#admission = admission
   }
 
   /** Resolves when the message is stored. What it holds while it waits is all that a call costs, so that is little. @throws RingMQError */
-  put (message: MessageToDelay, delay: Delay): Promise<{ id: string }> {
-    return tracesSends() ? traceSend([message], false, async ([message]) => await this.#put(message!, delay)) : this.#put(message, delay)
+  put (message: ProduceMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
+    if (!tracesSends()) return this.putUntraced(message, delay, isPart)
+    return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.putUntraced(message!, delay, isPart))
   }
 
-  async #put (message: MessageToDelay, delay: Delay): Promise<{ id: string }> {
+  /** As {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
+  async putUntraced (message: ProduceMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
-    this.#admission.enter(bytes)
+    this.#admission.enter(bytes, isPart)
     try {
-      const topic = this.#router.get(message.topic) ?? await this.#router.find(message.topic, true)
+      // An own id is unique, and is found again, only in the partition of its hash.
+      const named = delay.ownId === undefined ? namedPartition(message, this.#partitioner) : undefined
+      let topic = this.#router.get(message.topic)
+      // A topic that seems to lack the partition may have got it since.
+      if (topic === undefined || (named ?? 0) >= topic.partitions.length) topic = await this.#router.find(message.topic, true)
+      if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
       for (let round = 1; ; round++) {
-        const { batch, answered } = this.#add(topic, message, delay)
+        const { batch, answered } = this.#add(topic, named, message, delay)
         const index = batch.builder.count - 1
         const { idPrefix, baseOffset, refusal, badRecord } = await answered
         if (refusal === undefined) return { id: idPrefix + (baseOffset + index) }
@@ -90,19 +101,18 @@ export class DelayedWriter {
   }
 
   /** Puts a message into the batch that fills, as its last one. */
-  #add (topic: KnownTopic, message: MessageToDelay, { header, value: when, ownId }: Delay): Load<Batch, Stored> {
+  #add (topic: KnownTopic, named: number | undefined, message: ProduceMessage, delay: Delay): Load<Batch, Stored> {
+    const { header, value: when, ownId } = delay
     const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
-    const headers = this.#headers
-    headers.clear()
-    for (const name in message.headers) headers.add(name, message.headers[name]!)
+    const headers = this.#headers.fill(message)
     headers.add(header, String(when))
     if (ownId !== undefined) headers.add('ringmq-delay-id', ownId)
     const bytes = (key?.length ?? 0) + (value?.length ?? 0) + headers.length
     if (bytes > topic.bytesMax) throw new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and topic ${topic.name} takes at most ${topic.bytesMax} (max.message.bytes)`)
 
-    const partition = this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
+    const partition = named ?? this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
     const lane = this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic.name, partition))
-    const nowMs = systemClock.wallMs()
+    const nowMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
     let load = lane.filling
     if ((ownId !== undefined && load.batch.ownIds === ownIdsMax) || !load.batch.builder.append(key, value, nowMs, headers)) {
       load = lane.next()

@@ -216,7 +216,7 @@ export class GroupMember {
       const request = { groupId, generationIdOrMemberEpoch: generation, memberId, groupInstanceId: instanceId ?? null, topics }
       const answer = await connection.ask(offsetCommit, isById ? commitVersions.byId : commitVersions.byName, request)
       for (const { errorCode } of answer.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
-    }))
+    }), this.#cluster)
   }
 
   async #commitsById (connection: Connection): Promise<boolean> {

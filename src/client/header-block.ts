@@ -1,5 +1,11 @@
 /** The headers of one record as they stand in it, without their number; made again and again in the same memory. */
 import { varintLength, writeVarint } from '../record/varint.ts'
+import type { Bytes, ProduceMessage } from './arguments.ts'
+
+/** A consumed message has the last value of a repeated header in `headers`, and all values in `repeatedHeaders`. */
+interface WithHeaders extends Pick<ProduceMessage, 'headers'> {
+  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Bytes | null>>> | undefined
+}
 
 const bytesMin = 512
 
@@ -23,6 +29,20 @@ export class HeaderBlock {
 
   clear (): void {
     this.#length = this.#count = 0
+  }
+
+  /** Replaces the content with the headers of a message. */
+  fill ({ headers, repeatedHeaders }: WithHeaders): this {
+    this.clear()
+    for (const name in headers) {
+      const given = headers[name]!
+      const all = repeatedHeaders?.[name]
+      // A header that the program has replaced since it consumed the message is sent as it is now.
+      const value = Array.isArray(all) && all.at(-1) === given ? all : given
+      if (Array.isArray(value)) for (const each of value) this.add(name, each)
+      else this.add(name, value as Bytes | null)
+    }
+    return this
   }
 
   add (name: string, value: string | Uint8Array | null): void {

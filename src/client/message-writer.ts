@@ -1,12 +1,13 @@
 /** Puts messages into the batches of their partitions, in the order in which they are sent. */
 import { systemClock } from '../base/clock.ts'
 import type { Admission } from './admission.ts'
-import { momentMs } from './arguments.ts'
 import type { BatchBuilder } from './batch-builder.ts'
-import { invalidArgument, RingMQError } from './error.ts'
+import { RingMQError } from './error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchLane, Load } from './lane.ts'
-import { isPassedOn, type MessageToSend, SendBatchError, type SentMessage } from './message-to-send.ts'
+import {
+  type MessageToSend, namedPartition, namedTimestamp, noSuchPartition, SendBatchError, type SentMessage
+} from './message-to-send.ts'
 import type { BatchAnswer } from './open-batch.ts'
 import { PartitionChoice } from './partition-choice.ts'
 import type { BatchSettings } from './producer-options.ts'
@@ -27,6 +28,8 @@ export interface MessageWriterOptions {
   readonly laneOf: (topic: KnownTopic, partition: number) => MessageLane
   /** What is sent belongs to a call that was let in before: see {@link Admission.enter}. */
   readonly isPart: boolean
+  /** Takes the messages that have a `delay`. */
+  readonly sendDelayed: (message: MessageToSend, isPart: boolean) => Promise<SentMessage>
 }
 
 export class MessageWriter {
@@ -50,7 +53,13 @@ export class MessageWriter {
    * What it holds while it waits is most of what a call costs, so that is little.
    */
   send (message: MessageToSend, isPart = this.#options.isPart): Promise<SentMessage> {
-    return tracesSends() ? traceSend([message], false, async ([message]) => await this.#send(message!, isPart)) : this.#send(message, isPart)
+    if (!tracesSends()) return this.sendUntraced(message, isPart)
+    return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.sendUntraced(message!, isPart))
+  }
+
+  /** As {@link send}, for a caller that has its own span. */
+  sendUntraced (message: MessageToSend, isPart: boolean): Promise<SentMessage> {
+    return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
   }
 
   async #send (message: MessageToSend, isPart: boolean): Promise<SentMessage> {
@@ -69,18 +78,32 @@ export class MessageWriter {
 
   /** As {@link send}. @throws SendBatchError  if some are sent, and some may not be stored */
   async sendBatch (messages: readonly MessageToSend[], isPart = this.#options.isPart): Promise<SentMessage[]> {
-    return tracesSends() ? await traceSend(messages, true, async messages => await this.#sendBatch(messages, isPart)) : await this.#sendBatch(messages, isPart)
+    if (!tracesSends()) return await this.#sendBatch(messages, isPart)
+    return await traceSend(this.#router.cluster, messages, true, async messages => await this.#sendBatch(messages, isPart))
   }
 
   async #sendBatch (messages: readonly MessageToSend[], isPart: boolean): Promise<SentMessage[]> {
     let bytes = 0
-    for (const message of messages) bytes += sizeOf(message) + placedBytes
+    let hasDelays = false
+    for (const message of messages) {
+      // The writer of delayed messages counts their bytes itself.
+      if (message.delay === undefined) bytes += sizeOf(message) + placedBytes
+      else hasDelays = true
+    }
     this.#admission.enter(bytes, isPart)
     try {
-      return await locate(await this.#place(messages))
+      return allSent(hasDelays ? await this.#sendMixed(messages) : await locate(await this.#place(messages)))
     } finally {
       this.#admission.leave(bytes)
     }
+  }
+
+  async #sendMixed (messages: readonly MessageToSend[]): Promise<Array<SentMessage | Error>> {
+    const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
+    const placed = placing instanceof Promise ? await placing : placing
+    const sending = messages.map(message => message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError))
+    const plain = (await locate(placed)).values()
+    return (await Promise.all(sending)).map(delayed => delayed ?? plain.next().value!)
   }
 
   /** Resolves when all is in batches that was sent until now. */
@@ -131,7 +154,7 @@ export class MessageWriter {
 
   /** The message names a partition that the topic does not have. */
   #isBeyond (message: MessageToSend, { partitions }: KnownTopic): boolean {
-    return message.partition !== undefined && message.partition >= partitions.length && !isPassedOn(message, this.#options.settings.partitioner)
+    return (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
   }
 
   /** All or, if one of them is wrong, none. */
@@ -143,7 +166,7 @@ export class MessageWriter {
 
   #check (message: MessageToSend, topic: KnownTopic): void {
     const { name, bytesMax, partitions } = topic
-    if (this.#isBeyond(message, topic)) throw invalidArgument('partition', message.partition, `0 to ${partitions.length - 1} in topic ${name}`)
+    if (this.#isBeyond(message, topic)) throw noSuchPartition(message, partitions.length)
     // Text has up to three bytes for each of its characters. Compression may make room for more.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
@@ -151,14 +174,12 @@ export class MessageWriter {
   }
 
   #append (message: MessageToSend, topic: KnownTopic, nowMs: number): Placed {
-    const { value, headers, partition, timestamp } = message
+    const { value, headers } = message
+    const { partitioner } = this.#options.settings
     const key = typeof message.key === 'string' ? Buffer.from(message.key) : message.key ?? null
-    const isFree = isPassedOn(message, this.#options.settings.partitioner)
-    const chosen = isFree || partition === undefined ? this.#choice.choose(topic, key) : partition
-    const timestampMs = isFree || timestamp === undefined ? nowMs : momentMs(timestamp)!
-    const block = headers === undefined ? undefined : this.#headers
-    block?.clear()
-    for (const name in headers) block!.add(name, headers[name]!)
+    const chosen = namedPartition(message, partitioner) ?? this.#choice.choose(topic, key)
+    const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
+    const block = headers === undefined ? undefined : this.#headers.fill(message)
     const lane = this.#options.laneOf(topic, chosen)
     let load = lane.filling
     if (!load.batch.append(key, value, timestampMs, block)) {
@@ -174,9 +195,8 @@ const placedBytes = 100
 export const sizeOf = ({ key, value }: MessageToSend): number => (key?.length ?? 0) + (value?.length ?? 0)
 
 /** Waits for the answers to several batches. */
-async function locate (placed: readonly Placed[]): Promise<SentMessage[]> {
+async function locate (placed: readonly Placed[]): Promise<Array<SentMessage | Error>> {
   const results: Array<SentMessage | Error> = []
-  let hasFailed = false
   let last: Placed['load'] | undefined
   let answer: BatchAnswer | Error = -1
   for (const { load, sent } of placed) {
@@ -184,10 +204,14 @@ async function locate (placed: readonly Placed[]): Promise<SentMessage[]> {
     last = load
     const offset = answer instanceof Error ? answer : typeof answer === 'number' ? offsetFrom(answer, sent.offset) : await offsetIn(answer, sent.offset).catch(asError)
     if (typeof offset === 'number') sent.offset = offset
-    else hasFailed = true
     results.push(typeof offset === 'number' ? sent : offset)
   }
-  if (hasFailed) throw results.length === 1 ? results[0] : new SendBatchError(results)
+  return results
+}
+
+/** @throws SendBatchError  if one of several has failed; the error itself for a single message */
+export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessage[] {
+  if (results.some(result => result instanceof Error)) throw results.length === 1 ? results[0] : new SendBatchError(results)
   return results as SentMessage[]
 }
 

@@ -1,8 +1,8 @@
 /** A batch that a partition has not answered for yet, and what its failures mean. */
 import type { BatchBuilder } from './batch-builder.ts'
 import { BrokerError } from './broker-error.ts'
+import { ClosedError, ConnectionError } from './connection-error.ts'
 import { hasTimeToRetry, isRetriable } from './deadlines.ts'
-import { RingMQError } from './error.ts'
 import type { Load } from './lane.ts'
 
 /** Where the first message of a batch is, -1 if nobody says; or the two batches that it became. */
@@ -74,7 +74,7 @@ export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknow
 
 /** Whether an attempt that failed so may have stored the batch. */
 export function mayBeStored (failure: unknown): boolean {
-  if (!(failure instanceof BrokerError)) return failure instanceof RingMQError
+  if (!(failure instanceof BrokerError)) return failure instanceof ConnectionError || failure instanceof ClosedError
   return failure.code === 'UNKNOWN_SERVER_ERROR' || (failure.canRetry && !unstored.has(failure.code))
 }
 

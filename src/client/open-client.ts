@@ -5,7 +5,7 @@ import { Admission } from './admission.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
 import { type BeginWork, ConsumerLoop, type ConsumerLoopOptions } from './consumer-loop.ts'
 import { Runs, type RunSignals } from './runs.ts'
-import { listDelayed } from './delayed-list.ts'
+import { DelayedReports } from './delayed-list.ts'
 import { DelayedMessages } from './delayed-messages.ts'
 import type { DelayedParts } from './delayed-producer.ts'
 import { DelayedWriter } from './delayed-writer.ts'
@@ -23,11 +23,13 @@ import { TransactionalWork } from './transactional-work.ts'
 import { TransactionRunner } from './transaction-runner.ts'
 import type { TransactionSessionOptions } from './transaction-session.ts'
 
+export type Handlers = Pick<Runs, 'draining' | 'track'>
+
 export interface OpenClient {
   readonly router: TopicRouter
   readonly admission: Admission
   /** While a handler runs, `close` leaves the admission open for its calls. */
-  readonly handlers: Pick<Runs, 'draining' | 'track'>
+  readonly handlers: Handlers
   readonly delayed: DelayedParts
   readonly transactions: TransactionParts
   readonly runTransactions: (options: TransactionSessionOptions) => TransactionRunner
@@ -55,17 +57,19 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
     delayed: {
       writer: new DelayedWriter(router, admission, delayedProduce),
       messages,
-      list: async function * (topic, range) {
-        yield * listDelayed(router, router.get(topic) ?? await router.find(topic, false), range)
-      }
+      reports: new DelayedReports(router, admission)
     },
-    transactions: new TransactionParts(router, admission, messages),
+    transactions: new TransactionParts(router, admission, messages, handlers),
     runTransactions: options => new TransactionRunner(router, admission, options, producerSettings()),
     produce: settings => {
       const { transactionalId = `producer-${uuidHex(cryptoChance)}`, transactionMs } = settings
-      return { writer: new ProducerWriter(router, admission, settings), transactions: new TransactionRunner(router, admission, { transactionalId, transactionMs }, settings) }
+      return {
+        writer: new ProducerWriter(router, admission, settings, false, handlers.draining),
+        transactions: new TransactionRunner(router, admission, { transactionalId, transactionMs }, settings),
+        handlers
+      }
     },
-    produceOrdered: settings => new OrderedWriter(router, admission, settings),
+    produceOrdered: settings => new OrderedWriter(router, admission, settings, handlers.draining),
     consume: async (options, begin, signals) => await runOutsideSpans(async () => await new ConsumerLoop(router, options, begin, signals).run()),
     works,
     readTopic: async options => await TopicReading.begin(router, admission, options)

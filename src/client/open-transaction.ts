@@ -1,14 +1,16 @@
 /** What the work of a transaction sends: in batches for each partition, in order, until the first failure. */
 import type { Admission } from './admission.ts'
+import { durationMs } from './arguments.ts'
 import { BatchBuilder, codecFor } from './batch-builder.ts'
 import { BrokerError, checkTopic } from './broker-error.ts'
-import { brokerTimeoutMs } from './deadlines.ts'
+import { brokerTimeoutMs, retrying } from './deadlines.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { Lane, Lanes } from './lane.ts'
 import { type MessageToSend, messageToSendProblem, type SentMessage } from './message-to-send.ts'
 import { MessageWriter } from './message-writer.ts'
 import type { GroupMemberName, OffsetToCommit, Transaction } from './producer.ts'
 import type { BatchSettings } from './producer-options.ts'
+import { type AnySerializers, serialized } from './serializers.ts'
 import { endOf, messagesIn, readBatches } from './topic-reader.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 import { traceCommit } from './tracing.ts'
@@ -30,6 +32,8 @@ export class OpenTransaction implements Transaction {
   readonly #settings: BatchSettings
   readonly #writer: MessageWriter
   readonly #open = new Set<Promise<unknown>>()
+  /** By topic: whether its messages can be delayed by headers. */
+  readonly #takesDelays = new Map<string, Promise<boolean>>()
   #isBegun = false
   /** A message that is stored for certain. */
   #stored: SentMessage | undefined
@@ -46,7 +50,9 @@ export class OpenTransaction implements Transaction {
       if (this.#failure !== undefined) throw this.#failure.error
       return this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#openLane(topic, partition))
     }
-    this.#writer = new MessageWriter(router, admission, { settings, laneOf, isPart: true })
+    this.#writer = new MessageWriter(router, admission, {
+      settings, laneOf, isPart: true, sendDelayed: async message => await this.#sendDelayed(message)
+    })
     this.#session = session
     this.#identity = identity
     this.signal = signal
@@ -87,12 +93,24 @@ export class OpenTransaction implements Transaction {
     return undefined
   }
 
-  send (message: MessageToSend): Promise<SentMessage> {
+  send (given: MessageToSend<unknown, unknown>, serializers?: AnySerializers): Promise<SentMessage> {
     return this.#track(async () => {
+      const message = serialized<MessageToSend>(given, serializers)
       const problem = messageToSendProblem(message, this.#settings.partitioner)
       if (problem !== undefined) throw problem
       return await this.#writer.send(message)
     })
+  }
+
+  /** In a transaction only a header can delay a message, and a topic without `ringmq.delay` would ignore that. */
+  async #sendDelayed ({ delay, ...message }: MessageToSend): Promise<SentMessage> {
+    const { topic } = message
+    if (!this.#takesDelays.has(topic)) this.#takesDelays.set(topic, takesDelays(this.#router, topic))
+    if (await this.#takesDelays.get(topic) !== true) {
+      throw new RingMQError('INVALID_CONFIG', `a transaction can delay messages only in a topic with ringmq.delay=true, which ${topic} is not`)
+    }
+    const headers = { ...message.headers, 'ringmq-delay-ms': String(durationMs(delay!)) }
+    return { ...await this.#writer.sendUntraced({ ...message, headers }, true), offset: -1 }
   }
 
   sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void> {
@@ -103,7 +121,7 @@ export class OpenTransaction implements Transaction {
       const next = offsets.map(checkedOffset)
       if (next.length === 0) return
       this.#isBegun = true
-      await traceCommit(owner.group, next, async () => await this.#session.storeOffsets(this.#identity, owner, next))
+      await traceCommit(owner.group, next, async () => await this.#session.storeOffsets(this.#identity, owner, next), this.#router.cluster)
     })
   }
 
@@ -155,6 +173,13 @@ export class OpenTransaction implements Transaction {
       throw error
     }
   }
+}
+
+async function takesDelays (router: TopicRouter, topic: string): Promise<boolean> {
+  const { cluster } = router
+  if (router.get(topic) === undefined) await router.find(topic, true)
+  const settings = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topicSettings(topic)))
+  return settings.some(({ name, value }) => name === 'ringmq.delay' && value === 'true')
 }
 
 function checkedOffset ({ topic, partition, offset, metadata }: OffsetToCommit & Pick<NextOffset, 'metadata'>): NextOffset {

@@ -2,8 +2,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Admission } from './admission.ts'
 import { GroupSlots } from './group-slots.ts'
-import { type MessageToSend, SendBatchError, type SentMessage } from './message-to-send.ts'
-import { sizeOf } from './message-writer.ts'
+import type { MessageToSend, SentMessage } from './message-to-send.ts'
+import { allSent, sizeOf } from './message-writer.ts'
 import { ProducerWriter } from './producer-writer.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { TopicRouter } from './topic-router.ts'
@@ -19,10 +19,10 @@ export class OrderedWriter {
   readonly #slots: GroupSlots
   readonly #writer: ProducerWriter
 
-  constructor (router: TopicRouter, admission: Admission, settings: ProducerSettings) {
+  constructor (router: TopicRouter, admission: Admission, settings: ProducerSettings, closing: AbortSignal) {
     this.#admission = admission
     this.#slots = new GroupSlots(router)
-    this.#writer = new ProducerWriter(router, admission, settings, true)
+    this.#writer = new ProducerWriter(router, admission, settings, true, closing)
   }
 
   /** Resolves when it is stored. Messages of a group are stored in the order of the calls. */
@@ -56,8 +56,6 @@ export class OrderedWriter {
         })
       return await sent.catch((error: Error) => error)
     }))
-    const failed = results.filter(result => result instanceof Error)
-    if (failed.length === 0) return results as SentMessage[]
-    throw messages.length === 1 ? failed[0] : new SendBatchError(results)
+    return allSent(results)
   }
 }

@@ -8,10 +8,9 @@ type Partitions = Pick<TopicInfo, 'partitions'>
 
 export class PartitionChoice {
   readonly #partitioner: Partitioner
-  /** Messages without a key go to one partition in a turn of the event loop, and to the next one in the next. */
-  #turn = 0
-  #turnEnds = false
-  /** For round-robin: how many messages each topic got. */
+  /** Messages without a key go to one partition of a topic in a turn of the event loop, and to the next in the next. */
+  readonly #ofThisTurn = new Map<Partitions, number>()
+  /** How far each topic's rotation has come. */
   readonly #counts = new WeakMap<Partitions, number>()
 
   constructor (partitioner: Partitioner = 'key') {
@@ -21,26 +20,26 @@ export class PartitionChoice {
   choose (topic: Partitions, key: Uint8Array | null): number {
     const { length } = topic.partitions
     if (this.#partitioner === 'random') return Math.floor(cryptoChance.next() * length)
-    if (this.#partitioner === 'round-robin') {
-      // Of many programs that send one message each, not all should begin with the same partition.
-      const count = this.#counts.get(topic) ?? Math.floor(cryptoChance.next() * length)
-      this.#counts.set(topic, count + 1)
-      return count % length
-    }
-    return key === null ? this.#sticky(topic) : keyPartition(key, length)
+    if (this.#partitioner === 'round-robin') return this.#rotate(topic) % length
+    return key === null ? this.#ofThisTurn.get(topic) ?? this.#stick(topic) : keyPartition(key, length)
   }
 
-  #sticky ({ partitions }: Partitions): number {
-    if (!this.#turnEnds) {
-      this.#turnEnds = true
-      setImmediate(() => {
-        this.#turnEnds = false
-        this.#turn++
-      })
+  /** The rotation starts at random, or programs that send one message each would all use the same partition. */
+  #rotate (topic: Partitions): number {
+    const count = this.#counts.get(topic) ?? Math.floor(cryptoChance.next() * topic.partitions.length)
+    this.#counts.set(topic, count + 1)
+    return count
+  }
+
+  #stick (topic: Partitions): number {
+    if (this.#ofThisTurn.size === 0) setImmediate(() => this.#ofThisTurn.clear())
+    const count = this.#rotate(topic)
+    let partition = topic.partitions[count % topic.partitions.length]!
+    if (partition.leader < 0) {
+      const led = topic.partitions.filter(({ leader }) => leader >= 0)
+      partition = led[count % led.length] ?? partition
     }
-    const next = this.#turn % partitions.length
-    if (partitions[next]!.leader >= 0) return next
-    const led = partitions.filter(({ leader }) => leader >= 0)
-    return led.length === 0 ? next : led[this.#turn % led.length]!.index
+    this.#ofThisTurn.set(topic, partition.index)
+    return partition.index
   }
 }

@@ -2,6 +2,8 @@
  * Options of programs that were written for Go-Queue's client, in camel case. One that has a counterpart here works under its old name. The others are left
  * out, with a warning that says what stands for them.
  */
+import { warnOnce } from './warnings.ts'
+
 interface Ported {
   /** The name here, by the old one. */
   readonly renamed: Readonly<Record<string, string>>
@@ -30,8 +32,6 @@ export const portedToGroup: Ported = {
   replaced: { consumerID: 'the broker gives each member of a group its id' }
 }
 
-const told = new Set<string>()
-
 /** Returns the options under the names that they have here. Each warning is given once in a process. */
 export function portedOptions<Options extends object> (options: Options, { renamed, replaced }: Ported): Options {
   const result: Record<string, unknown> = {}
@@ -39,10 +39,7 @@ export function portedOptions<Options extends object> (options: Options, { renam
     const counterpart = Object.hasOwn(renamed, name) ? renamed[name]! : name
     const instead = Object.hasOwn(replaced, name) ? replaced[name] : counterpart !== name && counterpart in options ? `${counterpart} is given, too` : undefined
     if (instead === undefined) result[counterpart] = value
-    else if (!told.has(name)) {
-      told.add(name)
-      process.emitWarning(`option ${name} has no effect: ${instead}`, 'RingMQWarning')
-    }
+    else warnOnce(`option ${name} has no effect: ${instead}`)
   }
   return result as Options
 }

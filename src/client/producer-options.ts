@@ -1,7 +1,8 @@
 /** What programs can say about a producer, and what it comes to. */
 import type { Codec } from '../record/compression.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
+import { allowedDuration, type Bytes, type Duration, durationMs, optionsProblem } from './arguments.ts'
 import { invalidArgument } from './error.ts'
+import type { SerializerOptions } from './serializers.ts'
 
 /** The first of each is the default. */
 const choices = {
@@ -17,6 +18,7 @@ export type Partitioner = typeof choices.partitioner[number]
 /** How a producer compresses batches. */
 export type Compression = typeof choices.compression[number] & keyof typeof Codec
 
+/** Options of whatever runs transactions. */
 export interface TransactionIdOptions {
   /** Names this producer for the cluster, for its transactions. Of those with the same id only the one that started last can go on. By default it is random. */
   readonly transactionalId?: string | undefined
@@ -25,7 +27,7 @@ export interface TransactionIdOptions {
 }
 
 /** Options of `client.producer()`. */
-export interface ProducerOptions extends TransactionIdOptions {
+export interface ProducerOptions<Key = Bytes, Value = Bytes> extends TransactionIdOptions, SerializerOptions<Key, Value> {
   /**
    * Who must have a message before its `send` resolves: `all` replicas that are in sync, which is the default and the only one that stores
    * each message once; the partition's `leader`; or `none`, which tells nobody of a loss. Transactions always wait for all.
@@ -62,7 +64,8 @@ export interface ProducerSettings extends BatchSettings {
 }
 
 const optionNames = [
-  'transactionalId', 'timeout', 'acks', 'partitioner', 'linger', 'batchBytes', 'compression', 'compressionThreshold'
+  'transactionalId', 'timeout', 'acks', 'partitioner', 'linger', 'batchBytes', 'compression', 'compressionThreshold',
+  'serializers'
 ] as const satisfies ReadonlyArray<keyof ProducerOptions>
 const idBytesMax = 1024
 const usualTransactionMs = 60_000
@@ -75,7 +78,7 @@ const batchBytesMax = 2 ** 30
 const usualThreshold = 1024
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function producerSettings (options: ProducerOptions = {}): ProducerSettings {
+export function producerSettings (options: ProducerOptions<never, never> = {}): ProducerSettings {
   if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem

@@ -1,6 +1,7 @@
 /** What a producer sends without a transaction. Each partition has a writer of its own. */
 import type { Admission } from './admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
+import { DelayedSends } from './delayed-sends.ts'
 import { Lanes } from './lane.ts'
 import { MessageWriter, type MessageWriterOptions } from './message-writer.ts'
 import type { BatchAnswer } from './open-batch.ts'
@@ -15,22 +16,32 @@ export class ProducerWriter {
   readonly #router: TopicRouter
   readonly #settings: ProducerSettings
   readonly #closing: AbortSignal
+  readonly #delayed: DelayedSends
   readonly #lanes = new Lanes<BatchBuilder, BatchAnswer, PartitionWriter>()
 
-  constructor (router: TopicRouter, admission: Admission, settings: ProducerSettings, isPart: MessageWriterOptions['isPart'] = false) {
+  /** @param closing  once it is aborted, messages do not linger */
+  constructor (
+    router: TopicRouter,
+    admission: Admission,
+    settings: ProducerSettings,
+    isPart: MessageWriterOptions['isPart'] = false,
+    closing = admission.closing
+  ) {
     this.#router = router
     this.#settings = settings
-    this.#closing = admission.closing
+    this.#closing = closing
     const laneOf = (topic: KnownTopic, partition: number): PartitionWriter =>
       this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic, partition))
-    this.messages = new MessageWriter(router, admission, { settings, laneOf, isPart })
-    if (settings.lingerMs > 0) admission.closing.addEventListener('abort', () => { this.flush() }, { once: true })
+    this.#delayed = new DelayedSends(router, admission, settings.partitioner)
+    const sendDelayed = this.#delayed.send.bind(this.#delayed)
+    this.messages = new MessageWriter(router, admission, { settings, laneOf, isPart, sendDelayed })
+    if (settings.lingerMs > 0) closing.addEventListener('abort', () => { this.flush() }, { once: true })
   }
 
   /** Sends what has gathered, and resolves when all is answered that was written until now. */
   async flush (): Promise<void> {
     await this.messages.gathered()
-    await Promise.all(this.#lanes.all.map(async lane => await lane.flush()))
+    await Promise.all([this.#delayed, ...this.#lanes.all].map(async lane => await lane.flush()))
   }
 
   #open ({ name: topic }: KnownTopic, partition: number): PartitionWriter {

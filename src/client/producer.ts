@@ -1,9 +1,13 @@
 /** Sends messages, each for itself or several in a transaction. This is what programs use; the modules that do the work are loaded by the first call. */
-import { type CallOptions, optionsProblem } from './arguments.ts'
+import { type Bytes, type CallOptions, optionsProblem } from './arguments.ts'
 import { invalidArgument } from './error.ts'
+import type { LazyParts } from './lazy-parts.ts'
 import { type MessageToSend, messageToSendProblem, type SentMessage } from './message-to-send.ts'
+import type { Handlers } from './open-client.ts'
+import type { OpenTransaction } from './open-transaction.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { ProducerWriter } from './producer-writer.ts'
+import { type AnySerializers, checkSerializers, serialized } from './serializers.ts'
 import type { TransactionRunner } from './transaction-runner.ts'
 
 /** Where a consumer group goes on in a partition. */
@@ -24,7 +28,7 @@ export interface GroupMemberName {
 }
 
 /** An open transaction. What fails in it lets the whole of it fail, also if the work goes on. */
-export interface Transaction {
+export interface Transaction<Key = Bytes, Value = Bytes> {
   /** Aborted when the transaction can no longer be committed, as its time is up: for work that takes long. */
   readonly signal: AbortSignal
   /**
@@ -32,7 +36,7 @@ export interface Transaction {
    *
    * @example tx.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
-  send (message: MessageToSend): Promise<SentMessage>
+  send (message: MessageToSend<Key, Value>): Promise<SentMessage>
   /**
    * Commits offsets of a consumer group with the transaction, so that what was read counts as read exactly if its results are sent.
    *
@@ -47,19 +51,26 @@ const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOp
 export interface ProducerParts {
   readonly writer: ProducerWriter
   readonly transactions: TransactionRunner
+  readonly handlers: Handlers
 }
 
 /** Sends messages, each for itself or several in a transaction. Every failure is a `RingMQError`, but what the work of a transaction throws. */
-export class Producer {
+export class Producer<Key = Bytes, Value = Bytes> {
   readonly #settings: ProducerSettings
-  readonly #load: () => Promise<ProducerParts>
-  #opening: Promise<ProducerParts> | undefined
-  #parts: ProducerParts | undefined
+  readonly #parts: LazyParts<ProducerParts>
+  readonly #serializers: AnySerializers | undefined
 
   /** Programs get theirs from `client.producer()`. @internal */
-  constructor (settings: ProducerSettings, load: () => Promise<ProducerParts>) {
+  constructor (settings: ProducerSettings, parts: LazyParts<ProducerParts>, serializers?: AnySerializers) {
     this.#settings = settings
-    this.#load = load
+    this.#parts = parts
+    this.#serializers = serializers
+  }
+
+  /** Returns a producer that shares the batches, and so the order, of this one. @internal */
+  serializing<K, V> (serializers: AnySerializers | undefined): Producer<K, V> {
+    if (serializers === undefined) return this as Producer<never, never> as Producer<K, V>
+    return new Producer(this.#settings, this.#parts, checkSerializers(serializers))
   }
 
   /**
@@ -71,11 +82,20 @@ export class Producer {
    *
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
-  send (message: MessageToSend): Promise<SentMessage> {
-    const problem = messageToSendProblem(message, this.#settings.partitioner)
-    if (problem !== undefined) return Promise.reject(problem)
+  send (message: MessageToSend<Key, Value>): Promise<SentMessage> {
+    let checked: MessageToSend
+    try {
+      checked = this.#checked(message)
+    } catch (problem) {
+      return Promise.reject(problem)
+    }
     // Each promise costs, and there may be hundreds of thousands a second.
-    return this.#parts === undefined ? this.#open().then(({ writer }) => writer.messages.send(message)) : this.#parts.writer.messages.send(message)
+    return this.#parts.loaded?.writer.messages.send(checked) ?? this.#sendOnceLoaded(checked)
+  }
+
+  /** Apart from `send`, where its closure would cost each call an allocation. */
+  #sendOnceLoaded (message: MessageToSend): Promise<SentMessage> {
+    return this.#parts.use(({ writer }) => writer.messages.send(message))
   }
 
   /**
@@ -86,18 +106,15 @@ export class Producer {
    *
    * @example await producer.sendBatch(lines.map(value => ({ topic: 'lines', value })))
    */
-  async sendBatch (messages: readonly MessageToSend[]): Promise<SentMessage[]> {
+  async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value>>): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
-    for (const message of messages) {
-      const problem = messageToSendProblem(message, this.#settings.partitioner)
-      if (problem !== undefined) throw problem
-    }
-    return await (this.#parts ?? await this.#open()).writer.messages.sendBatch(messages)
+    const checked = Array.from(messages, message => this.#checked(message))
+    return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
   }
 
   /** Sends at once what still waits for others to travel with, and resolves when everything is answered that was sent until now. Failures are told by the calls that sent. */
   async flush (): Promise<void> {
-    await (this.#parts ?? await this.#open()).writer.flush()
+    await this.#parts.use(({ writer }) => writer.flush())
   }
 
   /**
@@ -116,19 +133,25 @@ export class Producer {
    *   tx.send({ topic: 'payments', key: 'anna', value: '20' })
    * })
    */
-  async transaction<T> (work: (transaction: Transaction) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
+  async transaction<T> (
+    work: (transaction: Transaction<Key, Value>) => T | Promise<T>, options: CallOptions = {}
+  ): Promise<T> {
     if (typeof work !== 'function') throw invalidArgument('work', work, 'a function that sends the messages of the transaction')
     const problem = optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
-    return await (this.#parts ?? await this.#open()).transactions.run(work, options.signal)
+    const typed = (open: OpenTransaction): Transaction<Key, Value> => ({
+      signal: open.signal,
+      send: message => open.send(message, this.#serializers),
+      sendOffsets: (group, offsets) => open.sendOffsets(group, offsets)
+    })
+    return await this.#parts.use(({ transactions, handlers }) =>
+      handlers.track(() => transactions.run(open => work(typed(open)), options.signal)))
   }
 
-  #open (): Promise<ProducerParts> {
-    this.#opening ??= this.#load().then(parts => {
-      // Later calls wait for nothing, and must not overtake those that still do.
-      setImmediate(() => { this.#parts = parts })
-      return parts
-    })
-    return this.#opening
+  #checked (given: MessageToSend<Key, Value>): MessageToSend {
+    const message = serialized<MessageToSend>(given, this.#serializers)
+    const problem = messageToSendProblem(message, this.#settings.partitioner)
+    if (problem !== undefined) throw problem
+    return message
   }
 }

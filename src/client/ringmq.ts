@@ -1,6 +1,7 @@
 /** The client that programs make. It is small: what it needs is loaded by the first call. */
 import { setImmediate } from 'node:timers/promises'
 import { Admin } from './admin.ts'
+import type { Bytes } from './arguments.ts'
 import { clusterAt, type RingMQOptions } from './cluster-at.ts'
 import type { ClusterOptions } from './cluster.ts'
 import { Consumer } from './consumer.ts'
@@ -8,14 +9,16 @@ import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer-o
 import { type CloseOptions, Runs } from './runs.ts'
 import { DelayedProducer } from './delayed-producer.ts'
 import { RingMQError } from './error.ts'
+import { LazyParts } from './lazy-parts.ts'
 import type { OpenClient } from './open-client.ts'
 import { OrderedProducer, type OrderedProducerOptions, orderedOptions } from './ordered-producer.ts'
 import type { OrderedWriter } from './ordered-writer.ts'
-import { Producer, type ProducerParts } from './producer.ts'
+import { Producer } from './producer.ts'
 import { type ProducerOptions, producerSettings } from './producer-options.ts'
 import { Reader, type ReaderOptions } from './reader.ts'
 import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
+import type { SerializerOptions } from './serializers.ts'
 import { type TransactionOptions, TransactionProducer } from './transaction-producer.ts'
 import { TransactionalConsumer } from './transactional-consumer.ts'
 
@@ -31,7 +34,7 @@ const producersMax = 1000
  */
 export class RingMQ {
   readonly #cluster: ClusterOptions
-  readonly #delayedProducer = new DelayedProducer(async () => (await this.#open()).delayed)
+  readonly #delayedProducer = new DelayedProducer(new LazyParts(async () => (await this.#open()).delayed))
   /** By transactional id, and those without by their settings; the oldest first. */
   readonly #producers = new Map<string, { readonly producer: Producer, readonly settings: string }>()
   /** By their settings, the oldest first. */
@@ -65,9 +68,9 @@ export class RingMQ {
     return new Admin(async () => await this.#open())
   }
 
-  /** Sends messages that are delivered later. It is the same one each time. */
-  delayedProducer (): DelayedProducer {
-    return this.#delayedProducer
+  /** Sends messages that are delivered later. Without serializers it is the same one each time. */
+  delayedProducer<Key = Bytes, Value = Bytes> (options?: SerializerOptions<Key, Value>): DelayedProducer<Key, Value> {
+    return this.#delayedProducer.serializing(options?.serializers)
   }
 
   /**
@@ -90,18 +93,17 @@ export class RingMQ {
    * await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    * @throws RingMQError  INVALID_ARGUMENT
    */
-  producer (options?: ProducerOptions): Producer {
+  producer<Key = Bytes, Value = Bytes> (options?: ProducerOptions<Key, Value>): Producer<Key, Value> {
     const settings = producerSettings(options)
     const text = JSON.stringify(settings)
     const name = settings.transactionalId ?? text
     const known = this.#producers.get(name)
     if (known !== undefined) {
       if (known.settings !== text) throw new RingMQError('INVALID_ARGUMENT', `this client has a producer with the transactional id ${JSON.stringify(name)} and other options: ${known.settings}`)
-      return known.producer
+      return known.producer.serializing(options?.serializers)
     }
-    let parts: Promise<ProducerParts> | undefined
-    const producer = new Producer(settings, async () => await (parts ??= this.#open().then(({ produce }) => produce(settings))))
-    return remember(this.#producers, name, { producer, settings: text }).producer
+    const producer = new Producer(settings, new LazyParts(async () => (await this.#open()).produce(settings)))
+    return remember(this.#producers, name, { producer, settings: text }).producer.serializing(options?.serializers)
   }
 
   /**
@@ -112,11 +114,13 @@ export class RingMQ {
    * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
    * @throws RingMQError  INVALID_ARGUMENT
    */
-  orderedProducer (options?: OrderedProducerOptions): OrderedProducer {
+  orderedProducer<Key = Bytes, Value = Bytes> (options?: OrderedProducerOptions<Key, Value>): OrderedProducer<Key, Value> {
     const settings = producerSettings(orderedOptions(options))
     const name = JSON.stringify(settings)
     const load = async (): Promise<OrderedWriter> => (await this.#open()).produceOrdered(settings)
-    return this.#orderedProducers.get(name) ?? remember(this.#orderedProducers, name, new OrderedProducer(load))
+    const producer = this.#orderedProducers.get(name) ??
+      remember(this.#orderedProducers, name, new OrderedProducer(new LazyParts(load)))
+    return producer.serializing(options?.serializers)
   }
 
   /**

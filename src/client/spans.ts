@@ -3,13 +3,22 @@
  *
  * An SDK registers itself where all copies of `@opentelemetry/api` find it. Until then the package is not loaded, and nobody needs to have it.
  */
-import { createRequire } from 'node:module'
 import type * as Api from '@opentelemetry/api'
+import type { HostPort } from '../base/address.ts'
+import { loadPackage } from '../base/load-package.ts'
+import { withoutSecrets } from '../base/secrets.ts'
 import type { ProduceMessage } from './arguments.ts'
 import { RingMQError } from './error.ts'
 import type { ConsumedMessage } from './message-feed.ts'
 import type { SentMessage } from './message-to-send.ts'
 import type { NextOffset } from './transaction-session.ts'
+
+/** The client that a span belongs to. */
+export interface SpanClient {
+  readonly clientId: string
+  /** The first broker that the program has named. A span starts before its leader is known, and may involve several. */
+  readonly address: HostPort
+}
 
 type Headers = NonNullable<ProduceMessage['headers']>
 type Operation = keyof typeof operationTypes
@@ -28,7 +37,7 @@ export const hasTracer = (): boolean => registry[registered]?.trace !== undefine
 
 function load (): boolean {
   try {
-    api = createRequire(import.meta.url)('@opentelemetry/api') as typeof Api
+    api = loadPackage<typeof Api>('@opentelemetry/api')
   } catch (error) {
     isMissing = true
     process.emitWarning(`messages are not traced, as the package @opentelemetry/api cannot be loaded: ${(error as Error).message}`, 'RingMQWarning')
@@ -40,7 +49,9 @@ function load (): boolean {
  * Sends messages with headers that carry the trace on. A message that has such headers keeps them, unless it was consumed and is now passed on by work
  * that has a span: then this span comes in between.
  */
-export async function sendInSpan<M extends ProduceMessage, R> (messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>): Promise<R> {
+export async function sendInSpan<M extends ProduceMessage, R> (
+  client: SpanClient, messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>
+): Promise<R> {
   const { context, propagation, SpanKind, trace } = api!
   const active = context.active()
   const isWithin = trace.getSpan(active) !== undefined
@@ -50,7 +61,8 @@ export async function sendInSpan<M extends ProduceMessage, R> (messages: readonl
   const kind = origins.includes(undefined) || given.length === 0 ? SpanKind.PRODUCER : SpanKind.CLIENT
   const [origin] = origins
   const parent = isWithin || given.length !== 1 || origin === undefined ? active : trace.setSpanContext(active, origin)
-  const span = startSpan('send', given.map(({ topic }) => ({ topic })), { kind, links: linksTo(origins), isBatch }, parent)
+  const places = given.map(({ topic, value }) => ({ topic, value }))
+  const span = startSpan('send', places, { client, kind, links: linksTo(origins), isBatch }, parent)
   const carried: Record<string, string> = {}
   propagation.inject(trace.setSpan(active, span), carried)
   return await untilDone(span, async () => {
@@ -68,31 +80,39 @@ export function runOutsideSpans<R> (run: () => R): R {
 }
 
 /** Does work whose span continues that of the message, or is linked to those of a portion's messages. */
-export async function processInSpan<R> (group: string, messages: readonly ConsumedMessage[], isBatch: boolean, work: () => R | Promise<R>): Promise<R> {
+export async function processInSpan<R> (
+  client: SpanClient | undefined, group: string, messages: readonly ConsumedMessage[], isBatch: boolean, work: () => R | Promise<R>
+): Promise<R> {
   const { context, SpanKind, trace } = api!
   const active = context.active()
   const parent = isBatch ? active : contextOf(messages[0]!.headers, active)
   const links = linksTo(messages.values().map(({ headers }) => originOf(headers)), messages)
-  const span = startSpan('process', messages, { kind: SpanKind.CONSUMER, links, isBatch, group }, parent)
+  const span = startSpan('process', messages, { client, kind: SpanKind.CONSUMER, links, isBatch, group }, parent)
   return await untilDone(span, async () => await context.with(trace.setSpan(parent, span), work))
 }
 
 /** Has a span only within another one: by itself a consumer commits several times a second, which would be as many traces. */
-export async function commitInSpan (group: string, offsets: readonly NextOffset[], commit: () => Promise<void>): Promise<void> {
+export async function commitInSpan (
+  client: SpanClient | undefined, group: string, offsets: readonly NextOffset[], commit: () => Promise<void>
+): Promise<void> {
   const { context, SpanKind, trace } = api!
   if (trace.getSpan(context.active()) === undefined) return await commit()
   const places = offsets.map(({ topic, partition }) => ({ topic, partition }))
-  await untilDone(startSpan('commit', places, { kind: SpanKind.CLIENT, group }, context.active()), commit)
+  await untilDone(startSpan('commit', places, { client, kind: SpanKind.CLIENT, group }, context.active()), commit)
 }
 
 interface SpanDetails {
+  readonly client: SpanClient | undefined
   readonly kind: Api.SpanKind
   readonly links?: Api.Link[]
   readonly isBatch?: boolean
   readonly group?: string
 }
 
-function startSpan (operation: Operation, places: ReadonlyArray<Partial<SentMessage>>, { kind, links = [], isBatch = false, group }: SpanDetails, parent: Api.Context): Api.Span {
+type Place = Partial<SentMessage> & { readonly value?: unknown }
+
+function startSpan (operation: Operation, places: readonly Place[], details: SpanDetails, parent: Api.Context): Api.Span {
+  const { client, kind, links = [], isBatch = false, group } = details
   const [first = {}] = places
   const topic = places.every(({ topic }) => topic === first.topic) ? first.topic : undefined
   const partition = topic !== undefined && places.every(({ partition }) => partition === first.partition) ? first.partition : undefined
@@ -100,12 +120,18 @@ function startSpan (operation: Operation, places: ReadonlyArray<Partial<SentMess
     'messaging.system': 'kafka',
     'messaging.operation.name': operation,
     'messaging.operation.type': operationTypes[operation],
+    ...(client === undefined ? {} : clientAttributes(client)),
+    ...(places.length === 1 && first.value === null ? { 'messaging.kafka.message.tombstone': true } : {}),
     ...(topic === undefined ? {} : { 'messaging.destination.name': topic }),
     ...(group === undefined ? {} : { 'messaging.consumer.group.name': group }),
     ...(isBatch ? { 'messaging.batch.message_count': places.length } : {}),
     ...placeOf({ partition, offset: places.length === 1 ? first.offset : undefined })
   }
   return api!.trace.getTracer('ringmq').startSpan(topic === undefined ? operation : `${operation} ${topic}`, { kind, links, attributes }, parent)
+}
+
+function clientAttributes ({ clientId, address }: SpanClient): Api.Attributes {
+  return { 'messaging.client.id': clientId, 'server.address': address.host, 'server.port': address.port }
 }
 
 function placeOf ({ partition, offset = -1, id }: { readonly partition?: number | undefined, readonly offset?: number | undefined, readonly id?: string }): Api.Attributes {
@@ -121,15 +147,22 @@ async function untilDone<R> (span: Api.Span, work: () => Promise<R>): Promise<R>
     return await work()
   } catch (error) {
     span.setAttribute('error.type', error instanceof RingMQError ? error.code : error instanceof Error ? error.name : '_OTHER')
-    span.setStatus({ code: api!.SpanStatusCode.ERROR, message: error instanceof Error ? error.message : String(error) })
+    const message = withoutSecrets(error instanceof Error ? String(error.message) : String(error))
+    span.setStatus({ code: api!.SpanStatusCode.ERROR, message })
     throw error
   } finally {
     span.end()
   }
 }
 
-/** Kafka's headers are bytes. */
-const getter: Api.TextMapGetter<Headers> = { keys: Object.keys, get: (headers, name) => headers[name] == null ? undefined : Buffer.from(headers[name]).toString() }
+/** Kafka's headers are bytes. Of a repeated header the last value counts. */
+const getter: Api.TextMapGetter<Headers> = {
+  keys: Object.keys,
+  get: (headers, name) => {
+    const value = [headers[name]].flat().at(-1)
+    return value == null ? undefined : Buffer.from(value).toString()
+  }
+}
 
 const contextOf = (headers: Headers, outer = api!.ROOT_CONTEXT): Api.Context => api!.propagation.extract(outer, headers, getter)
 /** The span in which a message was sent; undefined: its headers name none. */

@@ -8,15 +8,19 @@
  * ```
  */
 import { setTimeout } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import { systemClock } from '../base/clock.ts'
 import type { RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import { halfCheck } from '../protocol/apis/half-check.ts'
 import { BrokerError } from './broker-error.ts'
+import { guarded } from './callbacks.ts'
 import type { Cluster, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { ClosedError } from './connection-error.ts'
+import { retryDelayMs } from './deadlines.ts'
 import { RingMQError } from './error.ts'
 import { messageIdPrefix } from './message-id.ts'
+import type { Handlers } from './open-client.ts'
 import { askOwn } from './own-api.ts'
 import { messagesIn } from './topic-reader.ts'
 import type { Decision } from './transaction-parts.ts'
@@ -36,40 +40,46 @@ type Answer = ResponseToRead<typeof halfCheck>['topics'][number]['partitions'][n
 
 /** Of the longest wait for an answer. After that the topics may have other leaders, or more partitions. */
 const waitShare = 0.5
-/** Between two rounds when something went wrong. */
-const pauseMs = 1000
 /** Of a partition at a time: the program is asked about one after the other, and a check that is not answered in time comes again. */
 const messagesMax = 100
 
 export class TransactionChecks {
   readonly #cluster: Cluster
+  readonly #handlers: Handlers
   readonly #options: CheckOptions
   readonly #roundMs: number
   /** One for each leader: the broker answers late, and in order. */
   readonly #connections = new Map<number, Connection>()
   #problem = ''
 
-  constructor (cluster: Cluster, options: CheckOptions) {
+  constructor (cluster: Cluster, handlers: Handlers, options: CheckOptions) {
+    this.#handlers = handlers
     this.#cluster = cluster
     this.#options = options
     this.#roundMs = cluster.answerMs * waitShare
   }
 
-  /** Resolves when the client is closed. */
+  /** Resolves when the client begins to close and the running checks have ended. */
   async run (): Promise<void> {
-    for (;;) {
+    const { draining } = this.#handlers
+    // Brokers then give their checks to other producers of the group.
+    draining.addEventListener('abort', () => { for (const connection of this.#connections.values()) connection.close() })
+    for (let failures = 0; !draining.aborted;) {
       try {
         const topics = await this.#cluster.existingTopics(this.#options.topics)
         const endMs = systemClock.monotonicMs() + this.#roundMs
         const rounds = [...questionsOf(topics)].map(async ([node, question]) => await this.#askBroker(node, question, new Map(topics.map(topic => [topic.name, topic])), endMs))
         const isGood = (await Promise.all(rounds)).every(good => good)
-        if (isGood && rounds.length > 0) continue
+        if (isGood && rounds.length > 0) {
+          failures = 0
+          continue
+        }
       } catch (error) {
-        if (error instanceof ClosedError) return
+        if (error instanceof ClosedError || draining.aborted) return
         this.#report(error)
       }
       // A process that has nothing else to do may end.
-      await setTimeout(pauseMs, undefined, { ref: false })
+      await setTimeout(retryDelayMs(++failures), undefined, { ref: false })
     }
   }
 
@@ -81,7 +91,9 @@ export class TransactionChecks {
         const connection = await this.#connection(node)
         const answer = await askOwn(connection, halfCheck, { groupId, maxWaitMs: Math.ceil(leftMs), limit: messagesMax, topics })
         const partitions = answer.topics.flatMap(({ name, partitions }) => partitions.map(partition => ({ topic: known.get(name)!, partition })))
-        await Promise.all(partitions.map(async ({ topic, partition }) => await this.#decideAll(topic, partition)))
+        await this.#handlers.track(async () => {
+          await Promise.all(partitions.map(async ({ topic, partition }) => await this.#decideAll(topic, partition)))
+        })
         const refused = partitions.find(({ partition }) => partition.errorCode !== 0)
         if (refused === undefined) {
           this.#problem = ''
@@ -93,8 +105,7 @@ export class TransactionChecks {
       }
       return true
     } catch (error) {
-      if (error instanceof ClosedError) throw error
-      this.#report(error)
+      if (!this.#handlers.draining.aborted) this.#report(error)
       return false
     }
   }
@@ -102,7 +113,10 @@ export class TransactionChecks {
   async #connection (node: number): Promise<Connection> {
     const open = this.#connections.get(node)
     if (open?.isOpen === true) return open
+    const { draining } = this.#handlers
+    draining.throwIfAborted()
     const connection = await this.#cluster.openTo(node)
+    if (draining.aborted) connection.close()
     this.#connections.set(node, connection)
     return connection
   }
@@ -114,6 +128,8 @@ export class TransactionChecks {
     // They travel together.
     const decisions: Array<Promise<void>> = []
     for (const [i, { offset, ownId, attempts: checks }] of messages.entries()) {
+      // The broker asks about the rest again.
+      if (this.#handlers.draining.aborted) break
       const { key, value, headers } = received[i]!
       const messageId = messageIdPrefix(topic.id, partition) + offset
       const transactionId = ownId!.slice(ownId!.indexOf('/') + 1)
@@ -137,12 +153,13 @@ export class TransactionChecks {
 
   /** Tells of a problem once, however often it comes in a row. */
   #report (error: unknown): void {
-    const problem = error instanceof RingMQError ? error.code : String(error)
+    const text = error instanceof Error ? String(error) : inspect(error)
+    const problem = error instanceof RingMQError ? error.code : text
     if (problem === this.#problem) return
     this.#problem = problem
     const { group, onError } = this.#options
-    if (onError !== undefined) onError(error)
-    else process.emitWarning(`the half messages of group ${group} cannot be checked, which is tried again: ${String(error)}`, 'RingMQWarning')
+    if (onError != null) guarded(onError)(error)
+    else process.emitWarning(`the half messages of group ${group} cannot be checked, which is tried again: ${text}`, 'RingMQWarning')
   }
 }
 

@@ -6,6 +6,7 @@ import type { DelayedMessage } from './delayed-message.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import { parseMessageId } from './message-id.ts'
+import type { Handlers } from './open-client.ts'
 import { runOutsideSpans } from './spans.ts'
 import type { TopicRouter } from './topic-router.ts'
 import { type CheckOptions, TransactionChecks } from './transaction-checks.ts'
@@ -13,11 +14,13 @@ import { type CheckOptions, TransactionChecks } from './transaction-checks.ts'
 export type Decision = 'commit' | 'rollback'
 
 export class TransactionParts {
+  readonly handlers: Handlers
   readonly #router: TopicRouter
   readonly #writer: DelayedWriter
   readonly #messages: DelayedMessages
 
-  constructor (router: TopicRouter, admission: Admission, messages: DelayedMessages) {
+  constructor (router: TopicRouter, admission: Admission, messages: DelayedMessages, handlers: Handlers) {
+    this.handlers = handlers
     this.#router = router
     this.#writer = new DelayedWriter(router, admission, halfPrepare)
     this.#messages = messages
@@ -38,9 +41,9 @@ export class TransactionParts {
     return await this.#messages.ask(decision, parseMessageId(messageId)!)
   }
 
-  /** Resolves when the client is closed. */
+  /** Resolves when the client begins to close and the running checks have ended. */
   async answerChecks (options: Omit<CheckOptions, 'decide'>): Promise<void> {
-    const checks = new TransactionChecks(this.#router.cluster, { ...options, decide: async (messageId, decision) => await this.decide(messageId, decision) })
+    const checks = new TransactionChecks(this.#router.cluster, this.handlers, { ...options, decide: async (messageId, decision) => await this.decide(messageId, decision) })
     await runOutsideSpans(async () => await checks.run())
   }
 }

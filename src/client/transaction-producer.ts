@@ -8,10 +8,11 @@
  * ```
  */
 import { cryptoChance, uuidHex } from '../base/prng.ts'
-import { allowedDuration, type CallOptions, type Duration, durationMs, messageProblem, optionsProblem, type ProduceMessage, unlessAborted } from './arguments.ts'
+import { allowedDuration, type CallOptions, type Duration, durationMs, optionsProblem, type ProduceMessage, unlessAborted } from './arguments.ts'
 import type { DelayedMessage } from './delayed-message.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { parseMessageId } from './message-id.ts'
+import { messageToSendProblem, produceFields } from './message-to-send.ts'
 import type { CheckOptions } from './transaction-checks.ts'
 import type { Decision, TransactionParts } from './transaction-parts.ts'
 
@@ -120,7 +121,7 @@ export class TransactionProducer {
   async sendTransactional (message: ProduceMessage, options: SendOptions = {}): Promise<TransactionResult> {
     const { group, topics, listener } = this.#options
     const { transactionId = uuidHex(cryptoChance), checkAfter, signal } = options
-    const problem = messageProblem(message) ?? optionsProblem(options, sendOptionNames)
+    const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, sendOptionNames)
     if (problem !== undefined) throw problem
     if (!topics.includes(message.topic)) throw invalidArgument('topic', message.topic, `the topics of this producer (${topics.join(', ')}): it answers the checks of no others`)
     const name = `${group}/${transactionId}`
@@ -131,10 +132,13 @@ export class TransactionProducer {
     this.#open.add(transactionId)
     try {
       const parts = await this.#parts
-      const { id: messageId } = await unlessAborted(signal, async () => await parts.prepare(message, name, checkAfterMs))
-      const state = await listener.executeLocalTransaction(transactionId, messageId, message)
-      checkState('executeLocalTransaction', state)
-      return { transactionId, messageId, state, offset: state === 'unknown' ? null : await decide(parts, messageId, state) }
+      // `close` waits for all three steps, and lets the listener use the client meanwhile.
+      return await parts.handlers.track(async () => {
+        const { id: messageId } = await unlessAborted(signal, async () => await parts.prepare(message, name, checkAfterMs))
+        const state = await listener.executeLocalTransaction(transactionId, messageId, message)
+        checkState('executeLocalTransaction', state)
+        return { transactionId, messageId, state, offset: state === 'unknown' ? null : await decide(parts, messageId, state) }
+      })
     } finally {
       this.#open.delete(transactionId)
     }
@@ -187,7 +191,8 @@ function checkOptions (options: TransactionOptions): void {
   if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { group: 'shop', topics: ['orders'], listener }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
-  const { group, topics, listener } = options
+  const { group, topics, listener, onError } = options
+  if (onError != null && typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
   if (typeof group !== 'string' || !groupPattern.test(group) || group.length >= nameBytesMax) throw invalidArgument('group', group, 'a name of letters, digits, dot, underscore and hyphen')
   if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
   if (typeof listener?.executeLocalTransaction !== 'function' || typeof listener.checkLocalTransaction !== 'function') throw invalidArgument('listener', listener, 'an object with the functions executeLocalTransaction and checkLocalTransaction')

@@ -1,15 +1,23 @@
 /** Runs the transactions of one transactional id, of which only one at a time can be open: work, then commit or abort. */
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { systemClock } from '../base/clock.ts'
 import type { Admission } from './admission.ts'
 import { unlessAborted } from './arguments.ts'
+import { ConnectionError } from './connection-error.ts'
+import { beforeDeadline } from './deadlines.ts'
 import { RingMQError } from './error.ts'
 import { OpenTransaction } from './open-transaction.ts'
-import type { Transaction } from './producer.ts'
 import type { BatchSettings } from './producer-options.ts'
 import type { TopicRouter } from './topic-router.ts'
 import { isEpochError, type TransactionIdentity, TransactionSession, type TransactionSessionOptions } from './transaction-session.ts'
 
-type Work<T> = (transaction: Transaction) => T | Promise<T>
+type Work<T> = (transaction: OpenTransaction) => T | Promise<T>
+
+/** A transaction's turn. Its caller may be told of a failure before the last request to the coordinator has ended. */
+interface Turn { lastRequest?: Promise<unknown> }
+
+/** A caller that has given up, or whose broker is away, waits this long for the abort. Then it goes on without it. */
+const abortWaitMs = 1000
 
 export class TransactionRunner {
   readonly #router: TopicRouter
@@ -42,22 +50,31 @@ export class TransactionRunner {
     const before = this.#last
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     this.#last = before.then(async () => await ended)
+    const turn: Turn = {}
     try {
       await unlessAborted(signal, async () => await before)
-      return await this.#run(work, signal)
+      return await this.#run(work, signal, turn)
     } finally {
-      end()
-      this.#admission.leave(0)
+      // The next transaction, and `close`, still wait for the request.
+      Promise.allSettled([turn.lastRequest]).then(() => {
+        end()
+        this.#admission.leave(0)
+      })
     }
   }
 
-  async #run<T> (work: Work<T>, signal: AbortSignal | undefined): Promise<T> {
+  async #run<T> (work: Work<T>, signal: AbortSignal | undefined, turn: Turn): Promise<T> {
     const session = this.#session
-    const identity = await session.identity()
+    const identity = await unlessAborted(signal, () => (turn.lastRequest = session.identity()))
     const deadline = new AbortController()
     const timer = setTimeout(() => {
       deadline.abort(new RingMQError('TRANSACTION_TIMEOUT', `the transaction was aborted, as its work took longer than ${this.#transactionMs} ms`, { canRetry: true }))
     }, this.#transactionMs)
+    // After the timeout of a `close` the transaction cannot be committed, and its timer must not keep the process alive.
+    const { closed } = this.#router.cluster
+    const abandon = (): void => deadline.abort(closed.reason)
+    if (closed.aborted) abandon()
+    closed.addEventListener('abort', abandon)
     const end = signal === undefined ? deadline.signal : AbortSignal.any([deadline.signal, signal])
     const transaction = new OpenTransaction(this.#router, this.#admission, this.#settings, session, identity, end)
     const state = { isOpen: true }
@@ -71,10 +88,14 @@ export class TransactionRunner {
       return result
     } catch (error) {
       transaction.fail(error)
-      throw transaction.isBegun && !isUnknown(error) ? await session.abort(identity, error, transaction.hasLostBatches) : error
+      if (!transaction.isBegun || isUnknown(error)) throw error
+      const aborting = turn.lastRequest = session.abort(identity, error, transaction.hasLostBatches)
+      const isUrgent = error instanceof ConnectionError || (signal?.aborted === true && error === signal.reason)
+      throw await (isUrgent ? beforeDeadline(aborting, systemClock.monotonicMs() + abortWaitMs, error) : aborting)
     } finally {
       state.isOpen = false
       clearTimeout(timer)
+      closed.removeEventListener('abort', abandon)
     }
   }
 

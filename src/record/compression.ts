@@ -5,14 +5,15 @@
  * Everything is synchronous and costs as much as the data is long: a batch is opened off the reactor's hot path.
  */
 import type * as Lz4 from 'lz4-napi'
-import { createRequire } from 'node:module'
 import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import type * as Snappy from 'snappy'
+import { loadPackage } from '../base/load-package.ts'
 
-const require = createRequire(import.meta.url)
-/** Loaded by the first batch that needs them: most brokers start without. */
-const loadLz4 = (): typeof Lz4 => require('lz4-napi') as typeof Lz4
-const loadSnappy = (): typeof Snappy => require('snappy') as typeof Snappy
+let lz4: typeof Lz4 | undefined
+let snappy: typeof Snappy | undefined
+/** Loaded by the first batch that needs them: most brokers start without, and a bundled client does not contain them. */
+const loadLz4 = (): typeof Lz4 => (lz4 ??= loadPackage<typeof Lz4>('lz4-napi'))
+const loadSnappy = (): typeof Snappy => (snappy ??= loadPackage<typeof Snappy>('snappy'))
 
 export const Codec = {
   none: 0,

@@ -22,7 +22,7 @@ const linksOf = (span: EndedSpan | undefined): string[] => span!.links.map(({ co
 const traceparent = (span: EndedSpan): string => `00-${span.spanContext().traceId}-${span.spanContext().spanId}-01`
 
 t.test('a message carries the trace of who sent it to the work for it, and on', async t => {
-  const { client } = await openNumbers(t)
+  const { client, broker } = await openNumbers(t)
   const producer = client.producer()
   await within('order', async () => await producer.send({ topic: 'numbers', key: 'a', value: '1', headers: { source: 'web' } }))
   const stop = new AbortController()
@@ -43,7 +43,9 @@ t.test('a message carries the trace of who sent it to the work for it, and on', 
   t.same([sent, processed, copied].map(parentOf), [order, sent, processed].map(idOf))
   t.same([sent, processed, copied].map(span => span!.kind), [SpanKind.PRODUCER, SpanKind.CONSUMER, SpanKind.PRODUCER])
   t.same(seen[0]!.headers, { source: Buffer.from('web'), traceparent: Buffer.from(traceparent(sent!)) })
+  const endpoint = { 'messaging.client.id': 'ringmq', 'server.address': '127.0.0.1', 'server.port': Number(broker.address.split(':')[1]) }
   t.same(sent!.attributes, {
+    ...endpoint,
     'messaging.system': 'kafka',
     'messaging.operation.name': 'send',
     'messaging.operation.type': 'send',
@@ -52,6 +54,7 @@ t.test('a message carries the trace of who sent it to the work for it, and on', 
     'messaging.kafka.offset': 0
   })
   t.same(processed!.attributes, {
+    ...endpoint,
     'messaging.system': 'kafka',
     'messaging.operation.name': 'process',
     'messaging.operation.type': 'process',
@@ -194,4 +197,12 @@ t.test('a call that fails says why', async t => {
   const [failed] = await spans.named('send numbers')
   t.equal(failed!.attributes['error.type'], 'MESSAGE_TOO_LARGE')
   t.equal(failed!.status.code, SpanStatusCode.ERROR)
+})
+
+t.test('a tombstone is marked, and a message with a delay has one span with its id', async t => {
+  const { client } = await openNumbers(t)
+  await client.producer().send({ topic: 'tombstones', key: 'a', value: null })
+  t.equal((await spans.named('send tombstones'))[0]!.attributes['messaging.kafka.message.tombstone'], true)
+  const { id } = await client.producer().send({ topic: 'later', value: 'x', delay: '1h' })
+  t.same((await spans.named('send later')).map(({ attributes }) => attributes['messaging.message.id']), [id])
 })

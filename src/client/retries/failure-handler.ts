@@ -44,7 +44,7 @@ export class FailureHandler {
   #original ({ topic, partition, offset, timestamp = systemClock.wallMs(), key = null, value, headers = {} }: FailedMessage): RetriedMessage {
     const { topic: origin, retries } = this.#names
     if (topic !== origin && topic !== retries) throw invalidArgument('topic', topic, `${origin}, or ${retries} for one that is tried again`)
-    const read = { topic, partition, offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, asBuffer(value)])) }
+    const read = { topic, partition, offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, asBuffer([value].flat().at(-1) ?? null)])) }
     return topic === retries ? originalOf(read) : { ...read, attempt: 1, firstFailure: null }
   }
 }

@@ -69,7 +69,8 @@ export class RetryingConsumer extends GroupConsumer {
     const transactions = { transactionalId: loop.instanceId ?? `${loop.group}-${uuidHex(cryptoChance)}`, transactionMs }
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
-      await consumeRetrying(client, { loop, policy: this.#policy, transactions, work: traced(loop.group, work), concurrency }, signals)
+      const tracedWork = traced(loop.group, work, client.router.cluster)
+      await consumeRetrying(client, { loop, policy: this.#policy, transactions, work: tracedWork, concurrency }, signals)
     })
   }
 }

@@ -1,0 +1,21 @@
+/**
+ * Loads a package when it is needed, in a way that bundlers do not follow: they cannot bundle native code, and must not
+ * fail at an optional package that is not installed. A bundled program finds the package beside its bundle.
+ */
+
+/** @throws Error  the package cannot be loaded; the message says what to do */
+export function loadPackage<Package> (name: string): Package {
+  // webpack rewrites calls of an imported `createRequire`.
+  const { createRequire } = process.getBuiltinModule('node:module')
+  let cause: unknown
+  // A CommonJS bundle has no `import.meta.url` (esbuild), or that of the machine that built it (webpack).
+  for (const origin of [() => import.meta.url, () => __filename]) {
+    try {
+      return createRequire(origin())(name) as Package
+    } catch (error) {
+      if (!(error instanceof ReferenceError)) cause = error
+    }
+  }
+  const reason = String((cause as Error).message).split('\n')[0]
+  throw new Error(`the package ${name} cannot be loaded (${reason}); a bundled program needs it installed beside the bundle`, { cause })
+}
