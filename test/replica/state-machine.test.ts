@@ -276,7 +276,7 @@ t.test('a decision without entries is told with all that was decided before it',
 })
 
 t.test('a log that is kept short by the number of its entries begins a little below the older snapshot', async t => {
-  const sum = new Sum({ compaction: { changesMax: 10, overhead: 3 } })
+  const sum = new Sum({ compaction: { changesMax: 10, overhead: 3 }, snapshotBytesMin: 256 << 10 })
   const { cluster } = sum
   const { log } = await sum.deciding()
   const snapshots = [log.snapshotOffset]
