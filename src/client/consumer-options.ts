@@ -3,14 +3,19 @@ import { allowedDuration, type CallOptions, type Duration, durationMs, optionsPr
 import type { AssignedTopic } from './assignment.ts'
 import { guarded } from './callbacks.ts'
 import type { ConsumerLoopOptions } from './consumer-loop.ts'
+import type { DeserializerOptions } from './deserializers.ts'
 import { invalidArgument } from './error.ts'
 import type { Isolation } from './isolation.ts'
 import { PartitionControl } from './partition-control.ts'
 import { portedOptions, portedToGroup } from './ported-options.ts'
 import type { TransactionIdOptions } from './producer-options.ts'
 
+// With any other result type, TypeScript cannot infer the type of a consumer whose listener refers to that consumer.
+/** Gets the partitions of a consumer. A promise that it returns is awaited. */
+export type AssignmentListener = (topics: readonly AssignedTopic[]) => any
+
 /** What all consumers of groups can be told. */
-export interface GroupOptions {
+export interface GroupOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   /** The name of the group: all consumers that share the work. */
   readonly group: string
   /** The topics that it reads. */
@@ -33,13 +38,13 @@ export interface GroupOptions {
   /**
    * Called with the partitions that this consumer has from now on, and awaited before their first message. What it throws counts as work that failed.
    */
-  readonly onAssigned?: ((topics: readonly AssignedTopic[]) => void | Promise<void>) | undefined
+  readonly onAssigned?: AssignmentListener | undefined
   /** Called with the partitions that this consumer gives back, once the work under way is done, and awaited before others get them. */
-  readonly onRevoked?: ((topics: readonly AssignedTopic[]) => void | Promise<void>) | undefined
+  readonly onRevoked?: AssignmentListener | undefined
 }
 
 /** Options of `client.consumer()`. */
-export interface ConsumerOptions extends GroupOptions {
+export interface ConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value> {
   /** Which messages of transactions it gets. `read-committed`, the default: those of committed ones only. */
   readonly isolation?: Isolation | undefined
   /** `auto`, the default: offsets are committed after the work. `manual`: only the program commits them. */
@@ -47,7 +52,7 @@ export interface ConsumerOptions extends GroupOptions {
 }
 
 /** Options of `client.transactionalConsumer()`. */
-export interface TransactionalConsumerOptions extends GroupOptions, TransactionIdOptions {
+export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value>, TransactionIdOptions {
   /**
    * Names this process, such as `billing-1`: after a crash the next one with this name goes on at once. By default it is random: then the
    * `sessionTimeout` has to pass, and the `timeout` of what the crash left open.
@@ -56,7 +61,8 @@ export interface TransactionalConsumerOptions extends GroupOptions, TransactionI
 }
 
 const groupOptionNames = [
-  'group', 'topics', 'start', 'maxMessages', 'retries', 'sessionTimeout', 'rebalanceTimeout', 'onError', 'onAssigned', 'onRevoked'
+  'group', 'topics', 'start', 'maxMessages', 'retries', 'sessionTimeout', 'rebalanceTimeout', 'onError', 'onAssigned', 'onRevoked',
+  'deserializers'
 ] as const satisfies ReadonlyArray<keyof GroupOptions>
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
 const usualMessagesMax = 1000
@@ -67,7 +73,7 @@ export const usualRebalanceMs = 60_000
 const timeoutMsMax = 2 ** 31 - 1
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function loopOptions (given: GroupOptions, moreNames: readonly string[], isolation: Isolation = 'read-committed', rebalanceMs = usualRebalanceMs): ConsumerLoopOptions {
+export function loopOptions (given: GroupOptions<unknown, unknown>, moreNames: readonly string[], isolation: Isolation = 'read-committed', rebalanceMs = usualRebalanceMs): ConsumerLoopOptions {
   if (typeof given !== 'object' || given === null) throw invalidArgument('options', given, "an object such as { group: 'billing', topics: ['orders'] }")
   const options = portedOptions(given, portedToGroup)
   const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])

@@ -1,8 +1,10 @@
 /** Reads topics as a member of a group, and does the work for each message at least once. */
 import { allowedDuration, type CallOptions, type Duration, durationMs } from './arguments.ts'
+import type { Cluster } from './cluster.ts'
 import type { BeginWork } from './consumer-loop.ts'
 import { checkCall, type ConsumerOptions, loopOptions, requireWhole } from './consumer-options.ts'
 import type { Runs } from './runs.ts'
+import { Deserializer } from './deserializers.ts'
 import { invalidArgument } from './error.ts'
 import { GroupConsumer } from './group-consumer.ts'
 import { iterate } from './iterate.ts'
@@ -24,20 +26,27 @@ export interface EachOptions extends CallOptions {
   readonly orderBy?: 'partition' | 'key' | undefined
 }
 
+interface Polled<Key, Value> {
+  readonly raw: readonly ConsumedMessage[]
+  readonly typed: ReadonlyArray<ConsumedMessage<Key, Value>>
+}
+
 /**
  * Reads topics together with the others of its group, in one of four ways: {@link run}, {@link forEach}, `for await`, or {@link poll}.
  *
  * Every failure is a `RingMQError`, but what the work throws.
  */
-export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMessage> {
-  #polled: Pull<readonly ConsumedMessage[]> | undefined
+export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implements AsyncIterable<ConsumedMessage<Key, Value>> {
+  readonly #deserializer: Deserializer<Key, Value>
+  #polled: Pull<Polled<Key, Value>> | undefined
 
   /** Programs get theirs from `client.consumer()`. @internal */
-  constructor (options: ConsumerOptions, clientRuns: Runs, load: () => Promise<OpenClient>) {
+  constructor (options: ConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const loop = loopOptions(options, ['isolation', 'commit'], options?.isolation)
     const { commit = 'auto' } = options
     if (commit !== 'auto' && commit !== 'manual') throw invalidArgument('commit', commit, 'auto or manual')
     super({ ...loop, commits: commit === 'auto' }, clientRuns, load)
+    this.#deserializer = new Deserializer(options.deserializers)
   }
 
   /**
@@ -46,11 +55,12 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
    *
    * @example await consumer.run(async messages => { for (const { key, value } of messages) await store(key, value) })
    */
-  async run (work: PortionWorker, options: CallOptions = {}): Promise<void> {
+  async run (work: PortionWorker<Key, Value>, options: CallOptions = {}): Promise<void> {
     checkCall(work, options)
     const size = this.#portionSize()
+    const typed: PortionWorker = (messages, context) => work(this.#deserializer.all(messages), context)
     await this.consume(options, async ({ consume, works, router }, signals) => {
-      const tracedWork = traced(this.options.group, work, router.cluster)
+      const tracedWork = traced(this.options.group, typed, router.cluster)
       await consume(this.options, reading => new works.PortionWork(reading, size, tracedWork), signals)
     })
   }
@@ -61,14 +71,15 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
    *
    * @example await consumer.forEach(async ({ value }) => await sendMail(value), { concurrency: 20, orderBy: 'key' })
    */
-  async forEach (work: MessageWorker, options: EachOptions = {}): Promise<void> {
+  async forEach (work: MessageWorker<Key, Value>, options: EachOptions = {}): Promise<void> {
     checkCall(work, options, ['concurrency', 'orderBy'])
     const { concurrency = 1, orderBy = 'partition' } = options
     requireWhole('concurrency', concurrency, 1)
     if (orderBy !== 'partition' && orderBy !== 'key') throw invalidArgument('orderBy', orderBy, 'partition or key')
     const order = { ...this.options, concurrency, orderBy }
+    const typed: MessageWorker = (message, context) => work(this.#deserializer.one(message), context)
     await this.consume(options, async ({ consume, works, router }, signals) => {
-      const tracedWork = traced(this.options.group, work, router.cluster)
+      const tracedWork = traced(this.options.group, typed, router.cluster)
       await consume(this.options, reading => new works.OrderedWork(reading, order, tracedWork), signals)
     })
   }
@@ -78,10 +89,11 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
    *
    * @example for await (const { key, value } of consumer) await store(key, value)
    */
-  [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage, undefined> {
+  [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
     const pull = this.#pull<LoopPortion>(this.options.rebalanceMs, ({ portion }) => portion.messages, offer => reading => new LoopWork(reading, offer))
     const loop = new MessageLoop(pull)
-    return iterate({ ready: () => loop.ready(), next: async () => await loop.next(), leave: async () => await pull.leave() })
+    const steps = { ready: () => loop.ready(), next: async () => await loop.next(), leave: async () => await pull.leave() }
+    return iterate(steps, message => this.#deserializer.one(message))
   }
 
   /**
@@ -90,17 +102,17 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
    *
    * @example for (const { value } of await consumer.poll('1s')) await store(value)
    */
-  async poll (timeout: Duration): Promise<readonly ConsumedMessage[]> {
+  async poll (timeout: Duration): Promise<ReadonlyArray<ConsumedMessage<Key, Value>>> {
     const timeoutMs = durationMs(timeout)
     if (timeoutMs === undefined) throw invalidArgument('timeout', timeout, allowedDuration)
-    const polled = this.#polled ??= this.#pull(0, messages => messages, (offer, { works }) => {
+    const polled = this.#polled ??= this.#pull(0, ({ raw }) => raw, (offer, { works }) => {
       const size = this.#portionSize()
-      return reading => new works.PortionWork(reading, size, async messages => await offer(messages, reading.over))
+      return reading => new works.PortionWork(reading, size, async raw => await offer({ raw, typed: this.#deserializer.all(raw) }, reading.over))
     })
     const timedOut = new AbortController()
     const cancel = startTimer(timeoutMs, () => timedOut.abort())
     try {
-      return await polled.take(timedOut.signal) ?? []
+      return (await polled.take(timedOut.signal))?.typed ?? []
     } finally {
       cancel()
       if (polled.hasEnded) this.#polled = undefined // the next call begins anew
@@ -128,7 +140,7 @@ export class Consumer extends GroupConsumer implements AsyncIterable<ConsumedMes
 
   /** @param graceMs  how long the program may take for what it was given, after a `close` without a timeout */
   #pull<T> (graceMs: number, messagesOf: (value: T) => readonly ConsumedMessage[], begin: (offer: Offer<T>, client: OpenClient) => BeginWork): Pull<T> {
-    let cluster: OpenClient['router']['cluster'] | undefined
+    let cluster: Cluster | undefined
     const pull: Pull<T> = new Pull(async (offer, signal) => {
       await this.consume({ signal, pulled: { graceMs, end: () => pull.end() } }, async (client, signals) => {
         cluster = client.router.cluster

@@ -10,17 +10,21 @@ export interface Steps<T> {
 /**
  * An iterator over what comes one by one, which can be left at any time, also while it waits. (An async generator that waits hears of it only with
  * the next value.)
+ *
+ * @param convert  what it throws leaves the iterator, as a throw in the body of a loop does
  */
-export function iterate<T> ({ ready, next, leave }: Steps<T>): AsyncIterableIterator<T, undefined> {
+export function iterate<T, R> ({ ready, next, leave }: Steps<T>, convert: (value: T) => R): AsyncIterableIterator<R, undefined> {
   const end = { done: true, value: undefined } as const
-  const wait = async (): Promise<IteratorResult<T, undefined>> => {
-    const value = await next()
-    return value === undefined ? end : { done: false, value }
-  }
   return {
     next: async () => {
-      const value = ready()
-      return value === undefined ? await wait() : { done: false, value }
+      const value = ready() ?? await next()
+      if (value === undefined) return end
+      try {
+        return { done: false, value: convert(value) }
+      } catch (error) {
+        await leave()
+        throw error
+      }
     },
     return: async () => {
       await leave()

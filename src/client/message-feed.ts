@@ -6,17 +6,20 @@ import { FinishedOffsets } from './finished-offsets.ts'
 import { type FetcherOptions, PartitionFetcher, type PartitionStart, type Source } from './partition-fetcher.ts'
 import type { NextOffset } from './transaction-session.ts'
 
-/** A message, as consumers and readers get it. Keys and values are bytes: `String(value)` makes text. */
-export interface ConsumedMessage {
+/** A message, as consumers and readers get it. Without deserializers, keys and values are bytes: `String(value)` makes text. */
+export interface ConsumedMessage<Key = Buffer, Value = Buffer> {
   readonly topic: string
   readonly partition: number
   /** Its position in the partition. */
   readonly offset: number
   /** When it was sent, in milliseconds since 1970. */
   readonly timestamp: number
-  readonly key: Buffer | null
-  readonly value: Buffer | null
+  readonly key: Key | null
+  readonly value: Value | null
+  /** The last value of each header. */
   readonly headers: Readonly<Record<string, Buffer | null>>
+  /** All values, in their order, of the headers that occur more than once. It is left out if there are none. */
+  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Buffer | null>>>
 }
 
 export interface Portion {
@@ -74,8 +77,12 @@ export class MessageFeed extends PartitionFetcher {
   }
 }
 
-export function messageOf ({ topic, partition }: AssignedPartition, { offset, timestamp, key, value, headers }: ReceivedMessage): ConsumedMessage {
-  return { topic, partition, offset, timestamp, key: asBuffer(key), value: asBuffer(value), headers: Object.fromEntries(headers.map(({ key, value }) => [key, asBuffer(value)])) }
+export function messageOf ({ topic, partition }: AssignedPartition, { offset, timestamp, key, value, headers: list }: ReceivedMessage): ConsumedMessage {
+  const headers = list.length === 0 ? {} : Object.fromEntries(list.map(({ key, value }) => [key, asBuffer(value)]))
+  const message = { topic, partition, offset, timestamp, key: asBuffer(key), value: asBuffer(value), headers }
+  if (list.length < 2 || Object.keys(headers).length === list.length) return message
+  const repeated = [...Map.groupBy(list, ({ key }) => key)].filter(([, same]) => same.length > 1)
+  return { ...message, repeatedHeaders: Object.fromEntries(repeated.map(([name, same]) => [name, same.map(({ value }) => asBuffer(value))])) }
 }
 
 /** The same bytes, as a class whose text people get by `toString`. */

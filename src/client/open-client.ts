@@ -32,7 +32,7 @@ export interface OpenClient {
   readonly handlers: Handlers
   readonly delayed: DelayedParts
   readonly transactions: TransactionParts
-  readonly runTransactions: (options: TransactionSessionOptions) => TransactionRunner
+  readonly runTransactions: (options: TransactionSessionOptions, settings?: ProducerSettings) => TransactionRunner
   readonly produce: (settings: ProducerSettings) => ProducerParts
   readonly produceOrdered: (settings: ProducerSettings) => OrderedWriter
   /** Resolves after the stop signal, when the member has left its group. */
@@ -60,7 +60,7 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
       reports: new DelayedReports(router, admission)
     },
     transactions: new TransactionParts(router, admission, messages, handlers),
-    runTransactions: options => new TransactionRunner(router, admission, options, producerSettings()),
+    runTransactions: (options, settings = producerSettings()) => new TransactionRunner(router, admission, options, settings),
     produce: settings => {
       const { transactionalId = `producer-${uuidHex(cryptoChance)}`, transactionMs } = settings
       return {

@@ -23,7 +23,7 @@ export interface OrderedWorkOptions extends OrderOptions, PatienceOptions {
 }
 
 /** The work of `consumer.forEach`: the message counts as done when it resolves. */
-export type MessageWorker = (message: ConsumedMessage, context: WorkContext) => unknown
+export type MessageWorker<Key = Buffer, Value = Buffer> = (message: ConsumedMessage<Key, Value>, context: WorkContext) => unknown
 
 interface Sequence {
   readonly name: string

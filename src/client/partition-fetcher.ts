@@ -19,7 +19,7 @@ import { ConnectionError } from './connection-error.ts'
 import { RingMQError } from './error.ts'
 import type { Isolation } from './isolation.ts'
 import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
-import { idOf, type TopicIds } from './topic-ids.ts'
+import { idOf, idsOf, type TopicIds } from './topic-ids.ts'
 import { type FetchedPartition, fetchTopics } from './wire.ts'
 
 export interface PartitionStart extends AssignedPartition {
@@ -116,6 +116,11 @@ export class PartitionFetcher {
 
   get sources (): Source[] {
     return [...this.#sources.values()]
+  }
+
+  /** Of the topics that it has found so far. */
+  get topicIds (): TopicIds {
+    return idsOf([...this.#topics.values()])
   }
 
   /** Reads one more partition. */

@@ -14,11 +14,14 @@ export interface PortionContext extends WorkContext {
    * Commits the offsets of all messages that the consumer has given out so far, or those of one partition up to a message, inclusive.
    * @throws RingMQError  if others have the partitions by now: they begin at the last commit
    */
-  readonly commit: (last?: ConsumedMessage) => Promise<void>
+  readonly commit: (last?: ConsumedMessage<unknown, unknown>) => Promise<void>
 }
 
 /** The work of `consumer.run`: the messages count as done when it resolves. */
-export type PortionWorker = (messages: readonly ConsumedMessage[], context: PortionContext) => unknown
+export type PortionWorker<Key = Buffer, Value = Buffer> = (
+  messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
+  context: PortionContext
+) => unknown
 
 export class PortionWork implements ReadingWork {
   readonly #reading: Reading
@@ -42,7 +45,7 @@ export class PortionWork implements ReadingWork {
     const { context, expired, offsets } = this.#reading
     for (const offset of next) this.#given.set(partitionName(offset), offset)
     const given = [...this.#given.values()]
-    const commit = async (last?: ConsumedMessage): Promise<void> => {
+    const commit = async (last?: ConsumedMessage<unknown, unknown>): Promise<void> => {
       await this.#commit(last === undefined ? given : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }])
     }
     this.#size.begin()

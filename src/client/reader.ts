@@ -1,19 +1,23 @@
 /** Reads a topic without a group: this is what programs use; the modules that do the work are loaded by the first call. */
 import { type Moment, optionsProblem, requireMoment, topicProblem } from './arguments.ts'
+import { guarded } from './callbacks.ts'
 import { requireIsolation, requireWhole } from './consumer-options.ts'
+import { Deserializer, type DeserializerOptions } from './deserializers.ts'
 import { invalidArgument } from './error.ts'
 import type { Isolation } from './isolation.ts'
 import type { ConsumedMessage } from './message-feed.ts'
 import type { OpenClient } from './open-client.ts'
 import type { Place } from './find-offsets.ts'
 import { iterate } from './iterate.ts'
-import type { TopicReading } from './topic-reading.ts'
+import { outlastOutage } from './patience.ts'
+import { untilAborted } from './timers.ts'
+import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
 
 /** Where to begin: at the first message, with new ones, at an offset, or with the first message from a time on. */
 export type ReadFrom = 'earliest' | 'latest' | { readonly offset: number } | { readonly time: Moment }
 
 /** Options of `client.reader()`. */
-export interface ReaderOptions {
+export interface ReaderOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   readonly topic: string
   /** The partitions to read; all by default, also those that the topic gets later. */
   readonly partitions?: readonly number[] | undefined
@@ -21,6 +25,8 @@ export interface ReaderOptions {
   readonly from?: ReadFrom | undefined
   /** Which messages of transactions it gets. `read-committed`, the default: those of committed ones only. */
   readonly isolation?: Isolation | undefined
+  /** Called with each failure after which a loop goes on, as in an outage; by default the process gets a warning. */
+  readonly onError?: ((error: unknown) => void) | undefined
 }
 
 /** Options of `reader.fetch`. */
@@ -33,28 +39,33 @@ export interface FetchOptions {
 }
 
 /** What `reader.fetch` returns. */
-export interface FetchResult {
+export interface FetchResult<Key = Buffer, Value = Buffer> {
   /** None at the end of the partition. */
-  readonly messages: readonly ConsumedMessage[]
+  readonly messages: ReadonlyArray<ConsumedMessage<Key, Value>>
   /** The offset with which the next fetch begins. */
   readonly nextOffset: number
 }
 
-const optionNames = ['topic', 'partitions', 'from', 'isolation'] as const satisfies ReadonlyArray<keyof ReaderOptions>
+const optionNames = ['topic', 'partitions', 'from', 'isolation', 'onError', 'deserializers'] as const satisfies ReadonlyArray<keyof ReaderOptions>
 const fetchOptionNames = ['partition', 'offset', 'maxBytes'] as const satisfies ReadonlyArray<keyof FetchOptions>
 const usualFetchBytes = 2 ** 20
 
 /**
  * Reads a topic without a group. The program says where to begin, as nobody remembers what was read.
  *
- * Every failure is a `RingMQError`. After one the next call goes on at the same place.
+ * Loops wait out an outage of any length. Every other failure is a `RingMQError`, but what a deserializer throws. After
+ * a `RingMQError` the next call goes on at the same place.
  */
-export class Reader implements AsyncIterable<ConsumedMessage> {
-  readonly #open: () => Promise<TopicReading>
+export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<ConsumedMessage<Key, Value>> {
+  readonly #options: TopicReadingOptions
+  readonly #deserializer: Deserializer<Key, Value>
+  readonly #load: () => Promise<OpenClient>
+  readonly #closed = new AbortController()
+  #client: Promise<OpenClient> | undefined
   #reading: Promise<TopicReading> | undefined
 
   /** Programs get theirs from `client.reader()`. @internal */
-  constructor (options: ReaderOptions, load: () => Promise<OpenClient>) {
+  constructor (options: ReaderOptions<Key, Value>, load: () => Promise<OpenClient>) {
     if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
@@ -62,12 +73,32 @@ export class Reader implements AsyncIterable<ConsumedMessage> {
     if (partitions !== undefined && (!Array.isArray(partitions) || partitions.length === 0)) throw invalidArgument('partitions', partitions, 'a list of numbers, such as [0, 1]')
     for (const partition of partitions ?? []) requireWhole('partitions', partition, 0)
     requireIsolation(isolation)
-    const start = startOf(from)
-    this.#open = async () => await (await load()).readTopic({ topic, partitions: partitions === undefined ? undefined : [...new Set(partitions)], from: start, isolation })
+    const warn = (error: unknown): void => process.emitWarning(`the reader of ${topic} goes on after a failure: ${String(error)}`, 'RingMQWarning')
+    const { onError = warn } = options
+    if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
+    this.#options = {
+      topic,
+      partitions: partitions === undefined ? undefined : [...new Set(partitions)],
+      from: startOf(from),
+      isolation,
+      onError: guarded(onError),
+      signal: this.#closed.signal
+    }
+    this.#deserializer = new Deserializer(options.deserializers)
+    this.#load = load
+  }
+
+  async #open (): Promise<OpenClient> {
+    return await (this.#client ??= this.#load())
+  }
+
+  /** Runs a call that the client finishes before it closes. */
+  async #call<T> (call: (reading: TopicReading) => Promise<T>): Promise<T> {
+    return await (await this.#load()).handlers.track(async () => await call(await this.#get()))
   }
 
   async #get (): Promise<TopicReading> {
-    this.#reading ??= this.#open().catch(error => {
+    this.#reading ??= this.#open().then(async ({ readTopic }) => await readTopic(this.#options)).catch(error => {
       this.#reading = undefined
       throw error
     })
@@ -80,14 +111,20 @@ export class Reader implements AsyncIterable<ConsumedMessage> {
    *
    * @example for await (const { offset, value } of client.reader({ topic: 'orders', from: 'latest' })) console.log(offset, String(value))
    */
-  [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage, undefined> {
+  [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
     const left = new AbortController()
+    let stop: AbortSignal | undefined
     let reading: TopicReading | undefined
     return iterate({
       ready: () => left.signal.aborted ? undefined : reading?.ready(),
-      next: async () => await (reading = await this.#get()).next(left.signal),
+      next: async () => {
+        stop ??= AbortSignal.any([left.signal, this.#closed.signal, (await this.#open()).admission.closing])
+        if (stop.aborted) return undefined
+        reading ??= await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
+        return await reading?.next(stop)
+      },
       leave: async () => left.abort()
-    })
+    }, message => this.#deserializer.one(message))
   }
 
   /**
@@ -95,14 +132,15 @@ export class Reader implements AsyncIterable<ConsumedMessage> {
    *
    * @example const { messages, nextOffset } = await reader.fetch({ partition: 0, offset: 100 })
    */
-  async fetch (options: FetchOptions): Promise<FetchResult> {
+  async fetch (options: FetchOptions): Promise<FetchResult<Key, Value>> {
     const { partition, offset, maxBytes = usualFetchBytes } = options ?? {}
     const problem = optionsProblem(options, fetchOptionNames)
     if (problem !== undefined) throw problem
     requireWhole('partition', partition, 0)
     requireWhole('offset', offset, 0)
     requireWhole('maxBytes', maxBytes, 1)
-    return await (await this.#get()).fetch(partition, offset, maxBytes)
+    const { messages, nextOffset } = await this.#call(async reading => await reading.fetch(partition, offset, maxBytes))
+    return { messages: this.#deserializer.all(messages), nextOffset }
   }
 
   /**
@@ -112,7 +150,7 @@ export class Reader implements AsyncIterable<ConsumedMessage> {
    */
   async seek (to: ReadFrom, partition?: number): Promise<void> {
     const start = startOf(to)
-    await (await this.#get()).seek(start, partition)
+    await this.#call(async reading => await reading.seek(start, partition))
   }
 
   /** Gives no messages of a partition, or of any, until {@link resume} is called. */
@@ -132,7 +170,7 @@ export class Reader implements AsyncIterable<ConsumedMessage> {
 
   /** Ends the loops over it. */
   async close (): Promise<void> {
-    (await this.#reading)?.close()
+    this.#closed.abort()
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {

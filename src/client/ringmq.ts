@@ -129,7 +129,7 @@ export class RingMQ {
    * @example
    * await client.consumer({ group: 'mails', topics: ['orders'] }).run(async messages => { for (const { value } of messages) await sendMail(value) })
    */
-  consumer (options: ConsumerOptions): Consumer {
+  consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
     return new Consumer(options, this.#runs, async () => await this.#open())
   }
 
@@ -138,7 +138,7 @@ export class RingMQ {
    *
    * @example for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
    */
-  reader (options: ReaderOptions): Reader {
+  reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
     return new Reader(options, async () => await this.#open())
   }
 
@@ -149,7 +149,7 @@ export class RingMQ {
    * const consumer = client.transactionalConsumer({ group: 'billing', topics: ['orders'] })
    * await consumer.run((messages, tx) => { for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
    */
-  transactionalConsumer (options: TransactionalConsumerOptions): TransactionalConsumer {
+  transactionalConsumer<Key = Buffer, Value = Buffer> (options: TransactionalConsumerOptions<Key, Value>): TransactionalConsumer<Key, Value> {
     return new TransactionalConsumer(options, this.#runs, async () => await this.#open())
   }
 
@@ -160,7 +160,7 @@ export class RingMQ {
    * const consumer = client.retryingConsumer({ group: 'mails', topics: ['orders'], retry: { maxRetries: 5 } })
    * await consumer.run(async ({ value }) => { await sendMail(value) })
    */
-  retryingConsumer (options: RetryingConsumerOptions): RetryingConsumer {
+  retryingConsumer<Key = Buffer, Value = Buffer> (options: RetryingConsumerOptions<Key, Value>): RetryingConsumer<Key, Value> {
     return new RetryingConsumer(options, this.#runs, async () => await this.#open())
   }
 

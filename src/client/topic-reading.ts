@@ -4,11 +4,14 @@ import type { Admission } from './admission.ts'
 import { check } from './broker-error.ts'
 import type { Cluster } from './cluster.ts'
 import { invalidArgument } from './error.ts'
+import { EventLoopTurns } from './event-loop-turns.ts'
 import { endOf, messagesIn } from './fetched-messages.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from './isolation.ts'
 import { type ConsumedMessage, MessageFeed, messageOf } from './message-feed.ts'
 import { fetchAnswerMs, offsetGone } from './partition-fetcher.ts'
+import { isOutage, outlastOutage } from './patience.ts'
+import type { TopicIds } from './topic-ids.ts'
 import { addedPartitions } from './topic-reader.ts'
 import type { TopicRouter } from './topic-router.ts'
 import { fetchBatches } from './wire.ts'
@@ -19,6 +22,10 @@ export interface TopicReadingOptions {
   readonly partitions: readonly number[] | undefined
   readonly from: number | Place
   readonly isolation: Isolation
+  /** Told of each failure after which the reading goes on. It never throws. */
+  readonly onError: (error: unknown) => void
+  /** Closes the reading. */
+  readonly signal: AbortSignal
 }
 
 /** How often to look for partitions that the topic got. */
@@ -28,7 +35,10 @@ export class TopicReading {
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #options: TopicReadingOptions
-  readonly #stop = new AbortController()
+  readonly #stop: AbortSignal
+  readonly #turns = new EventLoopTurns()
+  /** Kept through an outage, in which the topic may be replaced by one that the offsets do not belong to. */
+  #topicIds: TopicIds | undefined
   /** Where each partition goes on with the next feed. */
   readonly #offsets = new Map<number, number>()
   readonly #paused = new Set<number>()
@@ -39,7 +49,7 @@ export class TopicReading {
     this.#router = router
     this.#admission = admission
     this.#options = options
-    AbortSignal.any([this.#stop.signal, admission.closing]).addEventListener('abort', () => this.close(), { once: true })
+    this.#stop = AbortSignal.any([options.signal, admission.closing])
   }
 
   /** @throws RingMQError  there is no such topic or partition */
@@ -50,6 +60,8 @@ export class TopicReading {
     const unknown = partitions.find(partition => !known.includes(partition))
     if (unknown !== undefined) throw invalidArgument('partitions', unknown, `0 to ${known.length - 1}`)
     await reading.#place(options.from, partitions)
+    if (reading.#stop.aborted) return reading
+    reading.#stop.addEventListener('abort', () => reading.#rest(), { once: true })
     if (options.partitions === undefined) reading.#grow()
     return reading
   }
@@ -68,14 +80,14 @@ export class TopicReading {
         this.#open?.feed.add({ topic: this.#options.topic, partition })
       }
     }, growthMs).unref()
-    this.#stop.signal.addEventListener('abort', () => clearInterval(timer), { once: true })
+    this.#stop.addEventListener('abort', () => clearInterval(timer), { once: true })
   }
 
   #feed (): MessageFeed {
     if (this.#open === undefined) {
       const { topic, isolation } = this.#options
       const cluster = this.#router.cluster.apart(fetchAnswerMs)
-      const feed = new MessageFeed(cluster, Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })), { isolation })
+      const feed = new MessageFeed(cluster, Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })), { isolation, topicIds: this.#topicIds })
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }
     }
@@ -84,6 +96,7 @@ export class TopicReading {
 
   /** Notes where the partitions are, and ends the feed. Whoever waits for it goes on with the next one. */
   #rest (): void {
+    this.#topicIds = undefined
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open
     for (const { partition, position } of feed.sources) if (position !== undefined) this.#offsets.set(partition, position)
@@ -92,23 +105,38 @@ export class TopicReading {
     cluster.close()
   }
 
-  /** The next message, if it is at hand. @throws RingMQError  what the feed failed with: the next call begins another one */
+  /** The next message, if it is at hand and the event loop need not turn first. */
   ready (): ConsumedMessage | undefined {
     try {
-      return this.#open?.feed.next()
-    } catch (error) {
-      this.#rest()
-      throw error
+      return this.#turns.isDue() ? undefined : this.#open?.feed.next()
+    } catch {
+      return undefined // a feed that has failed fails again, in `next`
     }
   }
 
-  /** Waits for the next message; undefined at the signal, and when the reading is closed. @throws RingMQError */
+  /**
+   * Waits for the next message, through outages of any length; undefined at the signal.
+   * @param until  must also be aborted when the reading is closed
+   * @throws RingMQError  what else the feed failed with: the next call begins another one
+   */
   async next (until: AbortSignal): Promise<ConsumedMessage | undefined> {
-    while (!until.aborted && !this.#stop.signal.aborted) {
+    if (this.#turns.isDue()) await this.#turns.next()
+    return await outlastOutage(async () => await this.#arrival(until), this.#options.onError, until)
+  }
+
+  async #arrival (stop: AbortSignal): Promise<ConsumedMessage | undefined> {
+    while (!stop.aborted) {
       const feed = this.#feed()
-      const message = this.ready()
-      if (message !== undefined) return message
-      await feed.arrival(until)
+      try {
+        const message = feed.next()
+        if (message !== undefined) return message
+      } catch (error) {
+        const topicIds = feed.topicIds.size > 0 ? feed.topicIds : this.#topicIds
+        this.#rest()
+        if (isOutage(error)) this.#topicIds = topicIds
+        throw error
+      }
+      await feed.arrival(stop)
     }
     return undefined
   }
@@ -163,10 +191,5 @@ export class TopicReading {
     if (partition === undefined) return [...this.#offsets.keys()]
     if (!this.#offsets.has(partition)) throw invalidArgument('partition', partition, `one that is read: ${[...this.#offsets.keys()].join(', ')}`)
     return [partition]
-  }
-
-  close (): void {
-    this.#stop.abort()
-    this.#rest()
   }
 }

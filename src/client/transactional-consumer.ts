@@ -4,10 +4,12 @@ import type { CallOptions } from './arguments.ts'
 import type { Assignment } from './consumer-loop.ts'
 import { checkCall, loopOptions, type TransactionalConsumerOptions, usualRebalanceMs } from './consumer-options.ts'
 import type { Runs } from './runs.ts'
+import { Deserializer } from './deserializers.ts'
 import { GroupConsumer } from './group-consumer.ts'
 import type { OpenClient } from './open-client.ts'
 import { PortionSize } from './portion-size.ts'
 import { transactionMsOf } from './producer-options.ts'
+import { traced } from './tracing.ts'
 import type { TransactionalWorker } from './transactional-work.ts'
 
 /** A member hears of a rebalance with its next heartbeat, and may begin a transaction until then. */
@@ -18,16 +20,18 @@ const rebalanceMarginMs = 10_000
  *
  * Every failure is a `RingMQError`, but what the work throws.
  */
-export class TransactionalConsumer extends GroupConsumer {
+export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupConsumer {
+  readonly #deserializer: Deserializer<Key, Value>
   readonly #transactionMs: number
 
   /** Programs get theirs from `client.transactionalConsumer()`. @internal */
-  constructor (options: TransactionalConsumerOptions, clientRuns: Runs, load: () => Promise<OpenClient>) {
+  constructor (options: TransactionalConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const { group, transactionalId, timeout } = options ?? {}
     const transactionMs = transactionMsOf({ transactionalId: transactionalId ?? String(group), timeout })
     const rebalanceMs = Math.min(Math.max(usualRebalanceMs, transactionMs + rebalanceMarginMs), 2 ** 31 - 1)
     const loop = loopOptions(options, ['transactionalId', 'timeout'], 'read-committed', rebalanceMs)
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
+    this.#deserializer = new Deserializer(options.deserializers)
     this.#transactionMs = transactionMs
   }
 
@@ -41,19 +45,23 @@ export class TransactionalConsumer extends GroupConsumer {
    *   for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) })
    * })
    */
-  async run (work: TransactionalWorker, options: CallOptions = {}): Promise<void> {
+  async run (work: TransactionalWorker<Key, Value>, options: CallOptions = {}): Promise<void> {
     checkCall(work, options)
     const { group, instanceId, messagesMax, sessionMs } = this.options
     const transactionMs = this.#transactionMs
     const size = new PortionSize(messagesMax, Math.min(transactionMs, sessionMs))
-    await this.consume(options, async ({ consume, runTransactions, works }, signals) => {
+    await this.consume(options, async ({ consume, runTransactions, works, router }, signals) => {
+      const handle: TransactionalWorker = async (messages, transaction, context) => {
+        const typed = (raw: typeof messages): unknown => work(this.#deserializer.all(raw), transaction, context)
+        await traced(group, typed, router.cluster)(messages)
+      }
       const transactions = runTransactions({ transactionalId: instanceId ?? `${group}-${uuidHex(cryptoChance)}`, transactionMs })
       const onAssigned = async (assignment: Assignment): Promise<void> => {
         // Ends what a process of the same name has left open: until then nobody is told the group's offsets.
         await transactions.run(() => {}, undefined)
         await this.options.onAssigned?.(assignment)
       }
-      await consume({ ...this.options, onAssigned }, reading => new works.TransactionalWork(reading, size, transactions, work), signals)
+      await consume({ ...this.options, onAssigned }, reading => new works.TransactionalWork(reading, size, transactions, handle), signals)
     })
   }
 }

@@ -6,12 +6,11 @@ import type { ConsumedMessage, Portion } from './message-feed.ts'
 import { PassingFailure } from './patience.ts'
 import type { PortionSize } from './portion-size.ts'
 import type { Transaction } from './producer.ts'
-import { traced } from './tracing.ts'
 import type { TransactionRunner } from './transaction-runner.ts'
 
 /** The work of `transactionalConsumer.run`: the transaction is committed when it resolves. */
-export type TransactionalWorker = (
-  messages: readonly ConsumedMessage[],
+export type TransactionalWorker<Key = Buffer, Value = Buffer> = (
+  messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
   transaction: Transaction,
   context: WorkContext
 ) => void | Promise<void>
@@ -20,13 +19,13 @@ export class TransactionalWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: PortionSize
   readonly #transactions: TransactionRunner
-  readonly #work: (messages: readonly ConsumedMessage[], transaction: Transaction) => void | Promise<void>
+  readonly #work: TransactionalWorker
 
   constructor (reading: Reading, size: PortionSize, transactions: TransactionRunner, work: TransactionalWorker) {
     this.#reading = reading
     this.#size = size
     this.#transactions = transactions
-    this.#work = traced(reading.generation.group, (messages, transaction) => work(messages, transaction, reading.context))
+    this.#work = work
   }
 
   get messagesMax (): number {
@@ -34,15 +33,15 @@ export class TransactionalWork implements ReadingWork {
   }
 
   async process ({ messages, next }: Portion): Promise<void> {
-    const { generation, offsets, context: { abandoned } } = this.#reading
+    const { generation, offsets, context } = this.#reading
     let deadline: AbortSignal | undefined
     this.#size.begin()
     try {
       await this.#transactions.run(async transaction => {
         deadline = transaction.signal
-        await this.#work(messages, transaction)
+        await this.#work(messages, transaction, context)
         await transaction.sendOffsets(generation, next.map(offset => offsets.finished.listedIn(offset)))
-      }, abandoned)
+      }, context.abandoned)
     } catch (error) {
       const isLate = deadline?.aborted === true && error === deadline.reason
       // After a blocked event loop, the brokers' timeout can come before the timer of this process.

@@ -4,7 +4,6 @@ import type { RunSignals } from '../runs.ts'
 import { RingMQError } from '../error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { outlastOutage } from '../patience.ts'
-import { producerSettings } from '../producer-options.ts'
 import { ProducerWriter } from '../producer-writer.ts'
 import { untilAborted } from '../timers.ts'
 import type { TransactionRunner } from '../transaction-runner.ts'
@@ -12,7 +11,7 @@ import type { TransactionSessionOptions } from '../transaction-session.ts'
 import { FailureStore } from './failure-store.ts'
 import { retryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { openRetryTopics } from './retry-topics.ts'
+import { failureSettings, openRetryTopics } from './retry-topics.ts'
 import { type RetriedWork, RetryingWork } from './retrying-work.ts'
 import { StartMarks } from './start-marks.ts'
 
@@ -49,7 +48,7 @@ export async function consumeRetrying (client: OpenClient, { loop, policy, work,
 }
 
 async function writerOf ({ router, admission, runTransactions }: OpenClient, options: TransactionSessionOptions, tell: (error: unknown) => void): Promise<TransactionRunner | ProducerWriter> {
-  const transactions = runTransactions(options)
+  const transactions = runTransactions(options, failureSettings)
   try {
     // Ends what a process of the same name has left open: until then nobody is told the group's offsets.
     await transactions.run(() => {}, undefined)
@@ -57,6 +56,6 @@ async function writerOf ({ router, admission, runTransactions }: OpenClient, opt
   } catch (error) {
     if (!(error instanceof RingMQError) || error.code !== 'UNSUPPORTED_VERSION') throw error
     tell(new RingMQError(error.code, `a message that fails may be tried again twice: ${error.message}`, { cause: error }))
-    return new ProducerWriter(router, admission, producerSettings(), true)
+    return new ProducerWriter(router, admission, failureSettings, true)
   }
 }

@@ -13,14 +13,14 @@ import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, check } from '../broker-error.ts'
 import type { OffsetRange } from '../cluster.ts'
 import { RingMQError } from '../error.ts'
-import type { ConsumedMessage } from '../message-feed.ts'
+import { type ConsumedMessage, messageOf } from '../message-feed.ts'
 import type { MessageToSend } from '../message-to-send.ts'
 import type { OpenClient } from '../open-client.ts'
 import { endOf, messagesIn, readBatches } from '../topic-reader.ts'
 import type { TransactionRunner } from '../transaction-runner.ts'
 import { type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
 import type { RetryNames } from './retry-names.ts'
-import { checkDeadLetters, openRetryTopics } from './retry-topics.ts'
+import { checkDeadLetters, failureSettings, makeRoomFor, openRetryTopics } from './retry-topics.ts'
 import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-letters.ts'
 
 export type Settlement = 'redrive' | 'drop'
@@ -58,7 +58,7 @@ export class DeadLetterBox {
     await checkDeadLetters(router.cluster, this.#names)
     const isReady = settlement === 'drop' || (await router.cluster.existingTopics([this.#names.retries])).length > 0
     if (!isReady) await openRetryTopics(router, this.#names)
-    const transactions = runTransactions({ transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`, transactionMs })
+    const transactions = runTransactions({ transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`, transactionMs }, failureSettings)
     // From now on nobody else can commit anything with this id, and what was committed before can be read.
     await transactions.run(() => {}, signal)
     const ranges = (await this.#ranges())!
@@ -104,9 +104,7 @@ export class DeadLetterBox {
         const positions = Array.from(ranges, ([partition, { end }]) => ({ partition, offset: next.get(partition)!, end }))
         for await (const batches of readBatches(cluster, topic, positions, signal, { isolation: 'read-committed' })) {
           const { partition, offset } = batches
-          for (const { headers, ...message } of messagesIn(batches)) {
-            yield { ...message, topic, partition, key: asBuffer(message.key), value: asBuffer(message.value), headers: Object.fromEntries(headers.map(({ key, value }) => [key, asBuffer(value)])) }
-          }
+          for (const message of messagesIn(batches)) yield messageOf({ topic, partition }, message)
           next.set(partition, endOf(batches.bytes, offset))
         }
         return signal.throwIfAborted()
@@ -120,8 +118,10 @@ export class DeadLetterBox {
 
   async #store (load: Load, transactions: TransactionRunner, signal: AbortSignal): Promise<number> {
     if (load.count === 0) return 0
+    const messages = load.messages()
+    for (const message of messages) await makeRoomFor(this.#client.router, message)
     try {
-      await transactions.run(async transaction => { await Promise.all(load.messages().map(async message => await transaction.send(message))) }, signal)
+      await transactions.run(async transaction => { await Promise.all(messages.map(async message => await transaction.send(message))) }, signal)
     } catch (error) {
       if (!(error instanceof RingMQError) || error.code !== 'OUTCOME_UNKNOWN') throw error
       await transactions.run(() => {}, signal) // the coordinator answers when the one before has ended
@@ -192,8 +192,4 @@ class Load {
     const notes = Array.from(this.#notes, ([partition, note]) => ({ topic: this.#names.deadLetters, partition, value: String(note), headers: { [noteHeader]: this.#settlement } }))
     return [...this.#settlement === 'redrive' ? this.#letters.map(letter => redrivenOf(letter, this.#names)) : [], ...notes]
   }
-}
-
-function asBuffer (bytes: Uint8Array | null): Buffer | null {
-  return bytes === null ? null : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }

@@ -1,6 +1,7 @@
 /** The messages of a topic that a group has given up: this is what programs use; the modules that do the work are loaded by the first call. */
 import { type CallOptions, messageProblem, type Moment, optionsProblem, type ProduceMessage, topicProblem } from '../arguments.ts'
 import { invalidArgument } from '../error.ts'
+import type { ConsumedMessage } from '../message-feed.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Transaction } from '../producer.ts'
 import type { Choice, DeadLetterBox } from './dead-letter-box.ts'
@@ -37,6 +38,8 @@ export interface FailedMessage extends ProduceMessage {
   readonly offset: number | bigint
   /** Milliseconds since 1970. */
   readonly timestamp?: number | undefined
+  /** As this SDK's consumers give them. */
+  readonly repeatedHeaders?: ConsumedMessage['repeatedHeaders']
 }
 
 /** Why and when a message failed. */
@@ -93,7 +96,7 @@ export class DeadLetters {
 
   /** Returns a dead letter; undefined if there is none with this id, or no longer. */
   async show (id: string, options: CallOptions = {}): Promise<DeadLetter | undefined> {
-    const [letter] = await Array.fromAsync(this.list({ ids: [id], ...options }))
+    const [letter] = await this.#call(async () => await Array.fromAsync(this.list({ ids: [id], ...options })))
     return letter
   }
 
@@ -108,7 +111,7 @@ export class DeadLetters {
    */
   async redrive (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
-    return await (await this.#open()).box.settle('redrive', isChosen, options.signal)
+    return await this.#call(async ({ box }) => await box.settle('redrive', isChosen, options.signal))
   }
 
   /**
@@ -121,7 +124,7 @@ export class DeadLetters {
    */
   async drop (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
-    return await (await this.#open()).box.settle('drop', isChosen, options.signal)
+    return await this.#call(async ({ box }) => await box.settle('drop', isChosen, options.signal))
   }
 
   /**
@@ -135,7 +138,12 @@ export class DeadLetters {
   async handleFailedMessage (message: FailedMessage, failure: Error | FailureInfo, options: HandleOptions = {}): Promise<{ readonly due: Date | null }> {
     const problem = messageProblem(message) ?? optionsProblem(options, ['transaction'])
     if (problem !== undefined) throw problem
-    return await (await this.#open()).handler.handle(message, failure, options.transaction)
+    return await this.#call(async ({ handler }) => await handler.handle(message, failure, options.transaction))
+  }
+
+  /** Runs a call of several steps, which the client finishes before it closes. */
+  async #call<T> (call: (opened: Opened) => Promise<T>): Promise<T> {
+    return await (await this.#load()).handlers.track(async () => await call(await this.#open()))
   }
 
   async #open (): Promise<Opened> {

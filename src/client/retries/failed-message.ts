@@ -7,20 +7,20 @@
  * | `topic`, `partition`, `offset`, `timestamp` | where and when it was first sent |
  * | `group` | the consumers that failed |
  * | `attempts` | how often they did |
- * | `error` | of the last attempt, at most 1 KiB |
+ * | `error` | of the last attempt, with its causes, at most 1 KiB |
  * | `first-failure`, `last-failure` | milliseconds since 1970 |
  *
  * Only what is read from these two topics is believed to have such headers: a copy of a dead letter that somebody sends to `orders` begins anew.
  */
-import { inspect } from 'node:util'
 import type { ProduceMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../diagnostics.ts'
+import { errorText } from '../error-text.ts'
 import type { ConsumedMessage } from '../message-feed.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
 
 /** A message as it was first sent, also when it is tried again. */
-export interface RetriedMessage extends ConsumedMessage {
+export interface RetriedMessage<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {
   /** 1 for the first attempt. */
   readonly attempt: number
   /** When it failed for the first time; null if it has not. */
@@ -56,9 +56,15 @@ export const deliverAtHeader = 'ringmq-deliver-at'
 /** The broker says with it when the retry was put there. */
 const createdHeader = 'ringmq-created-at'
 const errorBytesMax = 1024
+/** Brokers delay no batch of more than 24 MiB, however well it compresses. */
+const retryBytesMax = 23 * 2 ** 20
 
 type Headers = ConsumedMessage['headers']
-const without = (headers: Headers, isLeftOut: (name: string) => boolean): Headers => Object.fromEntries(Object.entries(headers).filter(([name]) => !isLeftOut(name)))
+const without = <T>(headers: Readonly<Record<string, T>>, isLeftOut: (name: string) => boolean): Record<string, T> =>
+  Object.fromEntries(Object.entries(headers).filter(([name]) => !isLeftOut(name)))
+/** As a producer takes them: a list for each that is repeated. */
+const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<ProduceMessage['headers']> => ({ ...headers, ...repeatedHeaders })
+const isOwn = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
 const textOf = (headers: Headers, name: string): string | undefined => headers[prefix + name]?.toString()
 /** Undefined if there is none: anybody can write to a topic. */
 function numberOf (headers: Headers, name: string): number | undefined {
@@ -70,6 +76,7 @@ function numberOf (headers: Headers, name: string): number | undefined {
 export function originalOf (message: ConsumedMessage): RetriedMessage {
   const { headers, key, value } = message
   const firstFailureMs = numberOf(headers, 'first-failure')
+  const repeatedHeaders = without(message.repeatedHeaders ?? {}, isOwn)
   return {
     topic: textOf(headers, 'topic') ?? message.topic,
     partition: numberOf(headers, 'partition') ?? message.partition,
@@ -77,7 +84,8 @@ export function originalOf (message: ConsumedMessage): RetriedMessage {
     timestamp: numberOf(headers, 'timestamp') ?? message.timestamp,
     key,
     value,
-    headers: without(headers, name => name.startsWith(prefix) || name === createdHeader),
+    headers: without(headers, isOwn),
+    ...(Object.keys(repeatedHeaders).length === 0 ? {} : { repeatedHeaders }),
     attempt: (numberOf(headers, 'attempts') ?? 0) + 1,
     firstFailure: firstFailureMs === undefined ? null : new Date(firstFailureMs)
   }
@@ -100,21 +108,29 @@ export function letterOf (message: ConsumedMessage): DeadLetter {
 export const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string => `${partition}-${offset}`
 
 /** When a message is tried again; undefined: it is a dead letter. */
-const dueMsOf = ({ message: { attempt }, atMs, isLast = false }: Failure, policy: CheckedPolicy): number | undefined =>
-  isLast || attempt > policy.maxRetries ? undefined : atMs + retryDelayMs(policy, attempt)
+function dueMsOf ({ message, atMs, isLast = false }: Failure, policy: CheckedPolicy): number | undefined {
+  const isRetried = !isLast && message.attempt <= policy.maxRetries && bytesOf(message) <= retryBytesMax
+  return isRetried ? atMs + retryDelayMs(policy, message.attempt) : undefined
+}
+
+/** The size of a message without compression, and a little more for the length of each header. */
+export function bytesOf ({ key, value, headers = {} }: ProduceMessage): number {
+  const fields = Object.entries(headers).flatMap(([name, values]) => [values].flat().flatMap(each => [name, each]))
+  return [key, value, ...fields].reduce((sum: number, field) => sum + Buffer.byteLength(field ?? '') + 5, 0)
+}
 
 /** The message for the topic of retries, or after the last attempt for the dead letters. */
 export function messageOf (failure: Failure, policy: CheckedPolicy): ProduceMessage {
   const { message, names: { group, retries, deadLetters }, error, atMs } = failure
-  const { topic, partition, offset, timestamp, key, value, headers, attempt, firstFailure } = message
+  const { topic, partition, offset, timestamp, key, value, attempt, firstFailure } = message
   const dueMs = dueMsOf(failure, policy)
   return {
     topic: dueMs === undefined ? deadLetters : retries,
     key,
     value,
     headers: {
-      ...without(headers, name => name.startsWith(prefix) || isOrder(name)),
-      ...named({ topic, partition, offset, timestamp, group, attempts: attempt, error: errorText(error), 'first-failure': firstFailure?.getTime() ?? atMs, 'last-failure': atMs }),
+      ...without(allHeaders(message), name => name.startsWith(prefix) || isOrder(name)),
+      ...named({ topic, partition, offset, timestamp, group, attempts: attempt, error: errorText(error, errorBytesMax), 'first-failure': firstFailure?.getTime() ?? atMs, 'last-failure': atMs }),
       ...(dueMs === undefined ? {} : { [deliverAtHeader]: String(dueMs) })
     }
   }
@@ -131,15 +147,10 @@ export function tellOf (failure: Failure, policy: CheckedPolicy): void {
 
 /** A dead letter for the topic of retries, where it is delivered at once and has all its attempts again. */
 export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNames): ProduceMessage {
-  const { topic, partition, offset, timestamp, key, value, headers } = originalOf(letter)
-  return { topic: retries, key, value, headers: { ...without(headers, isOrder), ...named({ topic, partition, offset, timestamp, group, attempts: 0 }) } }
+  const original = originalOf(letter)
+  const { topic, partition, offset, timestamp, key, value } = original
+  return { topic: retries, key, value, headers: { ...without(allHeaders(original), isOrder), ...named({ topic, partition, offset, timestamp, group, attempts: 0 }) } }
 }
 
 const named = (values: Readonly<Record<string, string | number>>): Record<string, string> =>
   Object.fromEntries(Object.entries(values).map(([name, value]) => [prefix + name, String(value)]))
-
-function errorText (error: unknown): string {
-  const text = error instanceof Error ? String(error) : typeof error === 'string' ? error : inspect(error, { depth: 1 })
-  // A character that is cut in the middle is left out.
-  return new TextDecoder().decode(Buffer.from(text).subarray(0, errorBytesMax), { stream: true })
-}

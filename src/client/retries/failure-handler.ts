@@ -2,15 +2,15 @@
 import { systemClock } from '../../base/clock.ts'
 import { allowedMoment, momentMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../error.ts'
+import { messageOf as consumedOf } from '../message-feed.ts'
 import type { MessageWriter } from '../message-writer.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Transaction } from '../producer.ts'
-import { producerSettings } from '../producer-options.ts'
 import type { FailedMessage, FailureInfo } from './dead-letters.ts'
 import { deliverAtHeader, type Failure, messageOf, originalOf, type RetriedMessage, tellOf } from './failed-message.ts'
 import type { RetryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { openRetryTopics } from './retry-topics.ts'
+import { failureSettings, makeRoomFor, openRetryTopics } from './retry-topics.ts'
 
 export class FailureHandler {
   readonly #client: OpenClient
@@ -31,7 +31,8 @@ export class FailureHandler {
     const stored = messageOf(failed, this.#policy)
     try {
       await (this.#topics ??= openRetryTopics(this.#client.router, this.#names))
-      await (transaction ?? (this.#writer ??= this.#client.produce(producerSettings()).writer.messages)).send(stored)
+      await makeRoomFor(this.#client.router, stored)
+      await (transaction ?? (this.#writer ??= this.#client.produce(failureSettings).writer.messages)).send(stored)
     } catch (error) {
       this.#topics = undefined // they may have been deleted, or too small
       throw error
@@ -41,10 +42,12 @@ export class FailureHandler {
     return { due: due === undefined ? null : new Date(Number(due)) }
   }
 
-  #original ({ topic, partition, offset, timestamp = systemClock.wallMs(), key = null, value, headers = {} }: FailedMessage): RetriedMessage {
+  #original ({ topic, partition, offset, timestamp = systemClock.wallMs(), key = null, value, headers, repeatedHeaders }: FailedMessage): RetriedMessage {
     const { topic: origin, retries } = this.#names
     if (topic !== origin && topic !== retries) throw invalidArgument('topic', topic, `${origin}, or ${retries} for one that is tried again`)
-    const read = { topic, partition, offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, asBuffer([value].flat().at(-1) ?? null)])) }
+    const list = Object.entries({ ...headers, ...repeatedHeaders })
+      .flatMap(([name, values]) => [values].flat().map(each => ({ key: name, value: asBuffer(each) })))
+    const read = consumedOf({ topic, partition }, { offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: list })
     return topic === retries ? originalOf(read) : { ...read, attempt: 1, firstFailure: null }
   }
 }

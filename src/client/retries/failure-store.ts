@@ -3,20 +3,24 @@
  * a failure in between puts messages away twice.
  */
 import { partitionName } from '../finished-offsets.ts'
+import type { MessageToSend } from '../message-to-send.ts'
 import type { Generation, GroupMember } from '../group-member.ts'
 import { ProducerWriter } from '../producer-writer.ts'
 import type { TopicRouter } from '../topic-router.ts'
 import type { TransactionRunner } from '../transaction-runner.ts'
 import type { NextOffset } from '../transaction-session.ts'
-import { type Failure, messageOf, tellOf } from './failed-message.ts'
+import { bytesOf, type Failure, messageOf, tellOf } from './failed-message.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
-import { openRetryTopics } from './retry-topics.ts'
+import { makeRoomFor, openRetryTopics } from './retry-topics.ts'
 
 /** What is done in a partition since its last commit. */
 export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
 }
+
+/** Compressed messages can unpack to more than a client lets wait for responses. */
+const inFlightBytesMax = 32 * 2 ** 20
 
 export class FailureStore {
   readonly #router: TopicRouter
@@ -44,15 +48,29 @@ export class FailureStore {
       for (const names of new Set(failures.map(({ names }) => names))) await openRetryTopics(this.#router, names)
     }
     const messages = failures.map(failure => messageOf(failure, this.#policy))
+    for (const message of messages) await makeRoomFor(this.#router, message)
     if (this.#writer instanceof ProducerWriter) {
-      await this.#writer.messages.sendBatch(messages)
+      await sendAll(messages, this.#writer.messages)
       return await member.commit(generation, next)
     }
     await this.#writer.run(async transaction => {
-      for (const message of messages) transaction.send(message).catch(() => {}) // the commit tells
+      await sendAll(messages, transaction)
       await transaction.sendOffsets(generation, next)
     }, undefined, true)
   }
+}
+
+async function sendAll (messages: readonly MessageToSend[], writer: { send: (message: MessageToSend) => Promise<unknown> }): Promise<void> {
+  const inFlight: Array<Promise<unknown>> = []
+  let bytes = 0
+  for (const message of messages) {
+    inFlight.push(writer.send(message))
+    bytes += bytesOf(message)
+    if (bytes < inFlightBytesMax) continue
+    await Promise.all(inFlight.splice(0))
+    bytes = 0
+  }
+  await Promise.all(inFlight)
 }
 
 /** The answer waits for a transaction whose end is not known yet. */

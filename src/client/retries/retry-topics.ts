@@ -5,12 +5,16 @@
  * failure to write to them.
  */
 import { type Cluster, retrying } from '../cluster.ts'
+import type { ProduceMessage } from '../arguments.ts'
 import { RingMQError } from '../error.ts'
+import { producerSettings } from '../producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../topic-router.ts'
+import { bytesOf } from './failed-message.ts'
 import { type RetryNames, retryOf } from './retry-names.ts'
 
 /** Room for the headers that a failure adds. */
 const headerBytes = 64 * 1024
+const batchOverheadBytes = 128
 const bytesSetting = 'max.message.bytes'
 const bytesMax = 2 ** 31 - 1
 const ofSetting = 'ringmq.retry.of'
@@ -18,6 +22,9 @@ const ofSetting = 'ringmq.retry.of'
 const telling = [ofSetting, 'ringmq.delay']
 /** A retry is kept as safely and as long as the message that it stands for. */
 const inherited: ReadonlySet<string> = new Set(['min.insync.replicas', 'retention.bytes', 'retention.ms', 'ringmq.flush'])
+
+/** A large message may have passed the brokers' limit for requests only because it was compressed. */
+export const failureSettings = producerSettings({ compression: 'gzip', compressionThreshold: 2 ** 20 })
 
 type Settings = Readonly<Record<string, string>>
 
@@ -27,6 +34,19 @@ export async function openRetryTopics (router: TopicRouter, names: RetryNames): 
   const shared = { 'ringmq.retry.of': retryOf(names), [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax)) }
   await openTopic(router, names.retries, origin, { ...shared, 'ringmq.delay': 'true' })
   await openTopic(router, names.deadLetters, origin, shared)
+}
+
+/** Raises the size limit of a message's topic, if the message fitted into its original topic only because it was compressed. */
+export async function makeRoomFor (router: TopicRouter, message: ProduceMessage): Promise<void> {
+  const bytes = bytesOf(message) + batchOverheadBytes
+  if (bytes <= headerBytes) return
+  const { topic: name } = message
+  if ((router.get(name)?.bytesMax ?? 0) >= bytes) return
+  const topic = await router.find(name, false)
+  if (topic.bytesMax >= bytes) return
+  const raised = Math.min(bytes + headerBytes, bytesMax)
+  await router.cluster.alterTopicSettings(name, [{ name: bytesSetting, value: String(raised) }])
+  router.learn({ ...topic, bytesMax: raised })
 }
 
 async function openTopic (router: TopicRouter, name: string, origin: KnownTopic, wanted: Settings): Promise<void> {

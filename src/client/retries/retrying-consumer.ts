@@ -7,16 +7,18 @@ import type { CallOptions } from '../arguments.ts'
 import type { WorkContext } from '../consumer-loop.ts'
 import { checkCall, type GroupOptions, loopOptions, requireWhole } from '../consumer-options.ts'
 import type { Runs } from '../runs.ts'
+import { Deserializer } from '../deserializers.ts'
 import { invalidArgument } from '../error.ts'
 import { GroupConsumer } from '../group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer-options.ts'
 import { traced } from '../tracing.ts'
 import type { RetriedMessage } from './failed-message.ts'
+import type { RetriedWork } from './retrying-work.ts'
 import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-policy.ts'
 
 /** Options of `client.retryingConsumer()`. */
-export interface RetryingConsumerOptions extends Omit<GroupOptions, 'retries'> {
+export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends Omit<GroupOptions<Key, Value>, 'retries'> {
   /** How often and when a message that failed is tried again. */
   readonly retry?: RetryPolicy | undefined
   /**
@@ -40,16 +42,18 @@ const transactionMs = 20_000
  *
  * Every failure of its own is a `RingMQError`. What the work throws lets only its message fail.
  */
-export class RetryingConsumer extends GroupConsumer {
+export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsumer {
+  readonly #deserializer: Deserializer<Key, Value>
   readonly #policy: CheckedPolicy
 
   /** Programs get theirs from `client.retryingConsumer()`. @internal */
-  constructor (options: RetryingConsumerOptions, clientRuns: Runs, load: () => Promise<OpenClient>) {
+  constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const loop = loopOptions(options, ['retry', 'transactionalId'])
     if ('retries' in options) throw invalidArgument('retries', options.retries, 'retry: { maxRetries }, for each message')
     const { transactionalId, retry } = options
     transactionMsOf({ transactionalId }) // refuses a wrong id
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
+    this.#deserializer = new Deserializer(options.deserializers)
     this.#policy = checkedPolicy(retry)
   }
 
@@ -61,15 +65,16 @@ export class RetryingConsumer extends GroupConsumer {
    *
    * @example await consumer.run(async ({ value }) => { await sendMail(value) })
    */
-  async run (work: (message: RetriedMessage, context: WorkContext) => void | Promise<void>, options: RetryingRunOptions = {}): Promise<void> {
+  async run (work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>, options: RetryingRunOptions = {}): Promise<void> {
     checkCall(work, options, ['concurrency'])
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
     const loop = this.options
     const transactions = { transactionalId: loop.instanceId ?? `${loop.group}-${uuidHex(cryptoChance)}`, transactionMs }
+    const typed: RetriedWork = (message, context) => work(this.#deserializer.one(message), context)
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
-      const tracedWork = traced(loop.group, work, client.router.cluster)
+      const tracedWork = traced(loop.group, typed, client.router.cluster)
       await consumeRetrying(client, { loop, policy: this.#policy, transactions, work: tracedWork, concurrency }, signals)
     })
   }
