@@ -29,7 +29,8 @@ export interface TrimmingOptions {
   readonly compaction?: CompactionLimits
 }
 
-const snapshotBytesMin = 256 << 10
+/** Simulations, whose logs are short, make it less. */
+export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
 /** After a burst, a quiet log is emptied at once. One that is written steadily holds up to three intervals. */
 const burstIntervals = 4
 /** Smaller logs are reviewed at most this often, because measuring the state means encoding it. */
@@ -67,7 +68,7 @@ export class LogTrimming {
     this.#options = options
     this.#replica = options.replica
     this.#applyAll = applyAll
-    this.#bytesMin = options.snapshotBytesMin ?? snapshotBytesMin
+    this.#bytesMin = options.snapshotBytesMin ?? trimmingLimits.snapshotBytesMin
     this.#bytesSince = options.replica.log.bytes
     this.#snapshotBytes = options.entries.restoredBytes
   }
