@@ -46,5 +46,7 @@ t.test('peers', async t => {
 
 t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compare with' }, async t => {
   const { stdout } = await runProgram(process.execPath, [join('bench', 'compare.ts'), '--smoke'], { withinMs: 300_000 })
-  t.match(stdout, /^\| one-record (\| [^|]+){4}\|\n\| batches (\| [^|]+){4}\|$/m)
+  t.match(stdout, /^\| one-record (\| [^|]+){5}\|\n\| batches (\| [^|]+){5}\|$/m)
+  const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], { withinMs: 300_000 })
+  t.match(sdk.stdout, /^send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\nrun: /)
 })
