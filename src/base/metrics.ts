@@ -104,6 +104,7 @@ export const metrics = {
   replicatedBytes: counter('replicated_bytes_total', 'Bytes of record batches that followers here took from their leaders', { perThread: true }),
   leaderPartitions: gauge('leader_partitions', 'Partitions whose leader is here'),
   leaderlessReplicas: gauge('leaderless_replicas', 'Replicas here that know no leader'),
+  stalledPartitions: gauge('stalled_partitions', 'Job queues and coordinators that lead here and serve nobody'),
   elections: counter('elections_total', 'Elections that groups here have begun'),
   discoveryRegistered: gauge('discovery_registered', 'Whether other brokers can find this one in etcd'),
   discoveryFailures: counter('discovery_failures_total', 'Rounds that etcd did not answer'),

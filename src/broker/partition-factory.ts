@@ -33,6 +33,7 @@ import type { Actor } from '../runtime/actor.ts'
 import { heapBytesMax } from '../runtime/heap-guard.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import type { Scans } from './scans.ts'
+import { type Service, StallWatch } from './stall-watch.ts'
 
 /** What a partition refuses above, whoever sends: several threads' credit together. */
 const pendingBytesMax = 64 * 1024 * 1024
@@ -62,6 +63,7 @@ export class PartitionFactory {
   readonly #open = new Map<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
   readonly #shards = new Set<Shard>()
+  readonly #stalls: StallWatch
   /** Of deliveries. */
   readonly #share: TurnShare
   readonly #joinRoom: JoinRoom
@@ -73,6 +75,7 @@ export class PartitionFactory {
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
     this.#retention = new RetentionReport(options)
+    this.#stalls = new StallWatch(options.logger)
     this.#share = new TurnShare(() => options.context.system.turn)
     this.#joinRoom = new JoinRoom(joinBytesMax)
   }
@@ -106,6 +109,7 @@ export class PartitionFactory {
     row.set(metrics.jobsBuried, jobs?.buried ?? 0)
     row.set(metrics.logBytes, sum.logBytes)
     row.set(metrics.leaderlessReplicas, sum.leaderless)
+    row.set(metrics.stalledPartitions, this.#stalls.check())
     row.set(metrics.pendingMessages, sum.messages)
     row.set(metrics.halfMessagesInDoubt, sum.inDoubt)
     row.set(metrics.pendingBytes, sum.bytes)
@@ -225,9 +229,11 @@ export class PartitionFactory {
     scans.add(`${topic}-${partition}`, opened.log)
     const counts = topics.of(topicId)
     this.#open.set(replica, { counts, actor })
+    const endWatch = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined
     const close = actor.close.bind(actor)
     actor.close = async () => {
       closes = true
+      endWatch?.()
       this.#add(-1)
       scans.remove(opened.log)
       this.#open.delete(replica)
@@ -320,6 +326,14 @@ export class PartitionFactory {
     this.#count += change
     this.#options.metrics.set(metrics.partitions, this.#count)
   }
+}
+
+/** @param actor  the job queue, or a coordinator's partition */
+function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
+  const common = { topic, partition, replica }
+  return actor instanceof Partition
+    ? { ...common, isServing: () => actor.jobCounts !== undefined, appliedEnd: () => actor.jobsEnd }
+    : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
 }
 
 /** What the log of a partition comes to: its producers, or what its coordinator keeps. */

@@ -237,7 +237,8 @@ class Reactor {
         isAlone: this.#isAlone,
         leaderlessPartitions: this.#ownPartitions().leaderless,
         quarantinedPartitions: total(metrics.quarantinedPartitions),
-        refusingPartitions: total(metrics.refusingPartitions)
+        refusingPartitions: total(metrics.refusingPartitions),
+        stalledPartitions: total(metrics.stalledPartitions)
       }),
       metrics: async () => await metricsPage(init.metrics, apiName, await this.#facts()),
       clusterStatus: () => this.#clusterStatus()

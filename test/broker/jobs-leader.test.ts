@@ -16,6 +16,7 @@ import { play } from '../net/beanstalk/play.ts'
 import { scripts } from '../net/beanstalk/scripts.ts'
 import { readTranscript } from '../net/beanstalk/transcripts.ts'
 import { brokerImage, clusterImage, NetworkKit, ownNode, partitionId, partitionImage, type AnyMessage, type React } from '../net/kafka/network-kit.ts'
+import { until } from '../until.ts'
 
 const jobsImage = (leader: number = ownNode): TopicImage => ({ name: jobsTopic.name, id: 'f'.repeat(32) as TopicId, config: {}, partitions: [partitionImage({ actor: leader === ownNode ? partitionId : 0, leader })] })
 
@@ -31,7 +32,10 @@ function leading (refuses: (message: AnyMessage) => boolean = () => false): Reac
 }
 
 async function open (t: Test, options: Parameters<typeof NetworkKit.open>[1]): Promise<number> {
-  const kit = await NetworkKit.open(t, options)
+  return await listen(t, await NetworkKit.open(t, options))
+}
+
+async function listen (t: Test, kit: NetworkKit): Promise<number> {
   const server = new JobsServer({
     connectionsMax: 10, jobBytesMax: 65535, memoryBytes: 1 << 20, process: { id: '', host: { name: '', os: '', platform: '' } }, uptimeSeconds: () => 0, wallMs: () => 0, total: (metric, index) => kit.metrics.at(metric, index)
   }, { port: new JobsLeader(kit.network, partitionId, seededChance(1), silentLogger), metrics: kit.metrics, logger: silentLogger })
@@ -103,4 +107,22 @@ t.test('jobs that another broker leads are asked for through the links', async t
   const to = { to: 102, group: `${'f'.repeat(32)}-0` }
   t.match(asked.filter(({ kind }) => kind === 'ask-partition'), ['put-jobs', 'claim-jobs', 'finish-job'].map(kind => ({ ...to, asked: kind })))
   t.match(asked.find(({ kind }) => kind === 'tell-partition'), { ...to, asked: 'use-tubes' })
+})
+
+t.test('requests leave a silent leader when another one leads', async t => {
+  const leads = leading()
+  const unanswered: string[] = []
+  const links: React = ({ to, question, message: notice, replyTo, correlation }, out) => {
+    if (to !== 102) leads(question === undefined ? notice : { ...question, replyTo, correlation }, out)
+    else if (question !== undefined) unanswered.push(question.kind)
+  }
+  const cluster = clusterImage([ownNode, 2, 3].map(node => brokerImage(node as NodeId)))
+  const kit = await NetworkKit.open(t, { react: links, topics: [jobsImage(2)], cluster })
+  const port = await listen(t, kit)
+  const [worker, producer] = [play(port, 'a reserve'), play(port, 'a put 0 0 60 4~lost')]
+  await until(() => unanswered.length === 2)
+  kit.network.metadata.replace([{ ...jobsImage(), partitions: [partitionImage({ leader: 3, term: 2 })] }], cluster)
+  t.match(await producer, /INTERNAL_ERROR/, 'a put may have been stored, and is not repeated')
+  await play(port, 'a put 0 0 60 1~x')
+  t.match(await worker, /RESERVED 1 1/)
 })

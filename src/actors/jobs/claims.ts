@@ -45,6 +45,8 @@ interface Claim {
   isEnded: boolean
   /** Its worker is gone: what comes goes back. */
   isAbandoned: boolean
+  /** The row that it waits for, while that is being carried. */
+  awaitedRow?: number
   timer: TimerId | undefined
 }
 export type { Claim }
@@ -63,8 +65,6 @@ export interface ClaimsOptions {
   readonly reservations: Reservations
   readonly confirmed: Confirmed
   readonly jobLimits: JobLimits
-  /** Takes a busy job out of its tube's order until it is free. */
-  readonly setAside: (row: number) => void
   /** Of a reservation that begins now; monotonic. */
   readonly deadlineOf: (row: number) => number
 }
@@ -74,8 +74,6 @@ export class Claims {
   readonly #byToken = new NumberMap<Claim>()
   /** Tubes with a job, or without a pause, that they did not have before. */
   #fresh = new Set<Tube<Claim>>()
-  /** A job that the last look for one has passed over, as somebody else works on it; -1: there was none. */
-  #aside = -1
   /** Not answered. */
   readonly #open = new Unanswered<ClaimJobs | ClaimJob>()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
@@ -104,9 +102,10 @@ export class Claims {
     if (this.#fill(claim, out)) return
     if (claim.isEnded) {
       // Somebody else works on the job: it is looked at again then.
-      if (this.#aside === -1) return this.#settle(claim, out)
+      const row = this.#options.tubes().best(tubes)
+      if (!this.#options.busy.has(row)) return this.#settle(claim, out)
       this.#forget(claim)
-      return this.#options.busy.wait(this.#aside, () => this.take(request, out))
+      return this.#options.busy.wait(row, () => this.take(request, out))
     }
     for (const tube of tubes) tube.waiting.add(claim)
     claim.timer = out.timer<ClaimOver>(Math.min(waitMs, waitMsMax), { kind: 'claim-over', token })
@@ -221,7 +220,7 @@ export class Claims {
     const { rows } = store()
     const before = claim.open
     while (replica.canAppend && claim.open < claim.limit) {
-      const row = this.#best(claim)
+      const row = this.#best(claim, out)
       if (row === -1 || (claim.open > 0 && claim.bytes + rows.bodyBytes(row) > claimBytesMax)) break
       this.#give(claim, row, out)
     }
@@ -230,16 +229,18 @@ export class Claims {
     return true
   }
 
-  /** The next job for it; -1: there is none. Those that are being carried wait until that is done. */
-  #best ({ tubes }: Claim): number {
-    const { busy, setAside } = this.#options
-    this.#aside = -1
-    for (;;) {
-      const row = this.#options.tubes().best(tubes)
-      if (row === -1 || !busy.has(row)) return row
-      setAside(row)
-      this.#aside = row
-    }
+  /** The next job for it; -1: there is none, or it is being carried. Then the claim waits, to keep the order. */
+  #best (claim: Claim, out: Outbox): number {
+    const { busy, tubes } = this.#options
+    const row = tubes().best(claim.tubes)
+    if (!busy.has(row)) return row
+    if (claim.awaitedRow === row) return -1
+    claim.awaitedRow = row
+    busy.wait(row, () => {
+      claim.awaitedRow = -1
+      for (const tube of claim.tubes) this.look(tube, out)
+    })
+    return -1
   }
 
   #give (claim: Claim, row: number, out: Outbox): void {

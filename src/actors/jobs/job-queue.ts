@@ -122,7 +122,7 @@ export class JobQueue {
       confirmed: this.#confirmed,
       histories: this.#histories
     }
-    this.#claims = new Claims({ ...parts, deadlineOf: row => this.#deadlineOf(row), setAside: row => this.#setAside(row) })
+    this.#claims = new Claims({ ...parts, deadlineOf: row => this.#deadlineOf(row) })
     this.#views = new JobViews(parts)
     this.#changes = new JobChanges({ ...parts, featureLevel })
     const { state, limits } = options
@@ -180,6 +180,8 @@ export class JobQueue {
     this.#bodies.stop()
     this.#confirmed.stop()
     this.#histories.clear()
+    // A follower keeps no tubes.
+    this.#tubes = new Tubes(this.#store.rows)
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timer = undefined
     this.#timeAt = Infinity
@@ -391,6 +393,22 @@ export class JobQueue {
     this.#tubes.drop(tube)
   }
 
+  /** Whether the store may give a row that is not busy another number: only its tube refers to it. */
+  canMove (row: number): boolean {
+    if (!this.#isReady) return this.#begun === 0
+    return this.#tubes.isInOrder(row) && !this.#views.isReading
+  }
+
+  /** The store has moved the columns of a job; `from` is free. */
+  moved (from: number, to: number): void {
+    if (this.#isReady) this.#tubes.move(from, to)
+  }
+
+  /** The store has fewer row numbers than before. */
+  shrunk (): void {
+    if (this.#isReady) this.#tubes.resize()
+  }
+
   #place (row: number, out: Outbox): Tube<Claim> {
     const { rows } = this.#store
     const state = rows.state(row)
@@ -415,7 +433,6 @@ export class JobQueue {
     const { end } = this.#store
     this.#newJobs.advance(end, out)
     this.#confirmed.advance(end)
-    this.#tubes.shrink()
     this.#look(out)
   }
 

@@ -35,14 +35,19 @@ export class JobViews {
   readonly #options: JobViewsOptions
   /** What each said last, and when. */
   readonly #edges = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
+  #readings = 0
 
   constructor (options: JobViewsOptions) {
     this.#options = options
   }
 
+  /** Bodies are being read by the numbers of their rows. */
+  get isReading (): boolean { return this.#readings > 0 }
+
   /** The tubes are others now: edges say again which they use. */
   begin (): void {
     this.#edges.clear()
+    this.#readings = 0
   }
 
   use ({ from, tubes }: UseTubes, now: number): void {
@@ -81,16 +86,24 @@ export class JobViews {
     done({ kind: 'tubes-listed', correlation, errorCode: ErrorCode.NONE, tubes: shown.map(tube => this.#countsOf(tube, ages, dateMs)), omitted: found.length - shown.length } as TubesListed)
   }
 
-  #find ({ id, tube, state, limit, withBody, correlation }: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
+  #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
+    const { id, tube, state, limit, withBody, correlation } = request
     const { store, bodies, histories } = this.#options
     const { rows } = store()
     const row = rows.find(id)
     const found = id === 0 ? this.#first(tube, state, limit) : row === -1 || rows.state(row) === RowState.pause ? [] : [row]
     if (found.length === 0) return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [] } as JobFound)
     const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
+    const segments = found.map(row => rows.place(row).segment)
+    this.#readings++
     // When they were put stands in their bodies.
     bodies.read(found, store(), out, read => {
-      const isRead = read.every(whole => whole !== undefined)
+      this.#readings--
+      const isRead = found.every((_, index) => read[index] !== undefined)
+      // A file may be gone because its jobs have ended or were carried meanwhile.
+      const hasLeft = (row: number, index: number): boolean =>
+        rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
+      if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
       const seen = (isRead ? jobs : []).map(({ dueMs, ...job }, index) => {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)

@@ -86,6 +86,11 @@ export class RowHeap {
     else this.#down(last, place)
   }
 
+  /** A row of this heap has another number, and the same columns. */
+  replace (from: number, to: number): void {
+    this.#put(to, this.#places.get(from))
+  }
+
   #up (row: number, from: number): void {
     let place = from
     while (place > 0) {

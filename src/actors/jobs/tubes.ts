@@ -196,9 +196,17 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Returns memory after the rows have become fewer. */
-  shrink (): void {
-    if (this.#standings.length > 4 * Math.max(sizeMin, this.#rows.end)) this.#resize()
+  /** It is ready, delayed or buried, and not picked. */
+  isInOrder (row: number): boolean {
+    const standing = this.#standings[row] ?? 0
+    return standing >= Standing.ready && standing <= Standing.buried
+  }
+
+  /** A job that {@link isInOrder} has another row number. */
+  move (from: number, to: number): void {
+    this.#heapOf(this.#byNumber.get(this.#tubeOf[from]!)!, this.#standings[from]!)!.replace(from, to)
+    for (const column of [this.#standings, this.#tubeOf, this.#readySince]) column[to] = column[from]!
+    this.#standings[from] = 0
   }
 
   /** How long the job that is ready for longest has been so. Of more than `rowsMax` ready ones, only some of those that go next are looked at. */
@@ -268,13 +276,14 @@ export class Tubes<Waiter> {
   }
 
   #enter (row: number): Tube<Waiter> {
-    if (row >= this.#standings.length) this.#resize()
+    if (row >= this.#standings.length) this.resize()
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id
     return tube
   }
 
-  #resize (): void {
+  /** Fits the columns to the row numbers that are in use. */
+  resize (): void {
     const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
     this.#standings = copied(this.#standings, new Uint8Array(size))
     this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))

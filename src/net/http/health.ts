@@ -10,6 +10,8 @@ export interface HealthFacts {
   readonly quarantinedPartitions: number
   readonly refusingPartitions: number
   readonly leaderlessPartitions: number
+  /** The job queue and coordinators that lead here and serve nobody. */
+  readonly stalledPartitions: number
 }
 
 export interface Health {
@@ -17,9 +19,14 @@ export interface Health {
   readonly text: object
 }
 
-export function healthOf ({ node, metadata, isAlone, quarantinedPartitions, refusingPartitions, leaderlessPartitions }: HealthFacts): Health {
+export function healthOf (facts: HealthFacts): Health {
+  const { node, metadata, isAlone, quarantinedPartitions, refusingPartitions, leaderlessPartitions } = facts
+  const { stalledPartitions } = facts
   // In a cluster leaders may wait for other brokers, while this one is healthy.
   const isLed = !isAlone || (leaderlessPartitions === 0 && metadata.cluster.controller !== noNode)
-  const healthy = metadata.ready && quarantinedPartitions + refusingPartitions === 0 && isLed
-  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, quarantinedPartitions, refusingPartitions, leaderlessPartitions } }
+  const healthy = metadata.ready && quarantinedPartitions + refusingPartitions + stalledPartitions === 0 && isLed
+  const counts = { quarantinedPartitions, refusingPartitions, leaderlessPartitions }
+  // The text of a healthy broker stays as it is, for checks that compare all of it.
+  const stalled = stalledPartitions > 0 ? { stalledPartitions } : {}
+  return { healthy, text: { status: healthy ? 'ok' : 'degraded', node, ...counts, ...stalled } }
 }

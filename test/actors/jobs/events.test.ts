@@ -339,6 +339,18 @@ t.test('a pause that ends while it is carried in vain is over', async t => {
   t.match(await jobs.claim({ waitMs: 10_000 }), [{ text: 'x' }])
 })
 
+t.test('a job that is being carried keeps its turn', async t => {
+  const { jobs, end } = await carrying(async jobs => { await jobs.put('first') })
+  await jobs.put('second')
+  const claimed = jobs.send(jobs.claimRequest({ waitMs: 60_000 }))
+  await jobs.cluster.run(100)
+  t.equal(claimed(), undefined)
+  end()
+  await jobs.cluster.until(() => claimed() !== undefined, 'a job')
+  t.match(textsOf(claimed(), 0), [{ text: 'first' }])
+  await jobs.done()
+})
+
 t.test('what is carried is waited for', async t => {
   const { jobs, end } = await carrying(async jobs => {
     await jobs.put('x')

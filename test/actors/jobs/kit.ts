@@ -41,9 +41,41 @@ export class Jobs {
     return isDone
   }
 
+  async find (id: number): Promise<any> {
+    return (await this.call({ kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: true })).jobs[0]
+  }
+
   async state (id: number): Promise<any> {
-    const { jobs: [job] } = await this.call({ kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: true })
-    return job?.state
+    return (await this.find(id))?.state
+  }
+
+  /** Sends a request without waiting. @returns what gives its response, or undefined while there is none */
+  send (message: object): () => any {
+    const { leader } = this
+    const correlation = this.cluster.ask(leader, message)
+    return () => this.cluster.answer(leader, correlation)
+  }
+
+  /** The followers get no entries, but the leader stays in office. @returns what lets them commit again */
+  async holdCommits (): Promise<() => Promise<void>> {
+    const { cluster } = this
+    await cluster.even()
+    const end = this.leader.log.logEndOffset
+    cluster.links.lose = message => message.kind === 'append-entries' && message.endOffset > end
+    return async () => {
+      cluster.links.lose = () => false
+      await cluster.even()
+    }
+  }
+
+  /** The leader crashes and starts again; another one leads, and has applied the log. */
+  async failOver (): Promise<void> {
+    const { cluster, leader } = this
+    await cluster.even()
+    leader.crash(false)
+    this.leader = await cluster.elected()
+    leader.start()
+    await cluster.run(500)
   }
 
   async done (): Promise<void> {

@@ -1,5 +1,6 @@
 /** Partitions on several brokers, as one group in virtual time; and a client and a controller on each broker that note what they are told. */
 import type { ActorId, MemberId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
+import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import type { DedupConfig } from '../../../src/actors/partition/deduplication.ts'
 import type { PartitionConfig } from '../../../src/actors/partition/messages.ts'
 import { JoinRoom } from '../../../src/actors/partition/join-room.ts'
@@ -30,6 +31,7 @@ export interface PartitionClusterOptions extends ClusterOptions {
   readonly dedup?: DedupConfig
   /** It is `__jobs`. */
   readonly holdsJobs?: boolean
+  readonly jobs?: JobSettings
 }
 
 interface Store { readonly kind: 'store', readonly batch: Uint8Array }
@@ -121,6 +123,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           },
           pendingBytesMax: 64 << 20,
           holdsJobs: options.holdsJobs === true,
+          ...options.jobs,
           traffic: { count: () => this.wantsMove ? 1 : undefined } as unknown as Traffic,
           move: () => { this.moves++; return undefined },
           wheel: wheelId,

@@ -160,3 +160,56 @@ t.test('more connections than allowed are closed', async t => {
   t.equal(String((await once(first, 'data'))[0]), 'USING y\r\n')
   first.destroy()
 })
+
+t.test('an HTTP request closes the connection before its body runs', async t => {
+  const { port } = await start(t)
+  const body = '\r\nput 0 0 60 1\r\nx\r\n'
+  const long = 'x'.repeat(300)
+  const heads = ['POST / HTTP/1.1', `POST /${long} HTTP/1.1\r\nHost: ${long}`, 'POST http://a/ HTTP/1.0', 'host: a']
+  for (const head of heads) {
+    const socket = net.connect(port, '127.0.0.1').on('error', () => {}).resume()
+    socket.write(`${head}\r\n${body}`)
+    await new Promise(resolve => socket.on('close', resolve))
+  }
+  const answers = await answersTo(port, ['POST\r\nhelp\r\npeek-ready\r\n'])
+  t.equal(answers, 'UNKNOWN_COMMAND\r\nUNKNOWN_COMMAND\r\nNOT_FOUND\r\n')
+})
+
+t.test('clients that only announce a job hold up no other', async t => {
+  const { port, server } = await start(t, { memoryBytes: 128 * 1024 })
+  const sockets = Array.from({ length: 64 }, () => net.connect(port, '127.0.0.1'))
+  await Promise.all(sockets.map(async socket => {
+    socket.write('use a\r\nput 0 0 60 65000\r\nxxxx')
+    await once(socket, 'data')
+  }))
+  t.equal(server.pool.lentBytes, 0)
+  t.equal(await answersTo(port, [`put 0 0 60 65000\r\n${'y'.repeat(65000)}\r\n`]), 'INSERTED 1\r\n')
+  sockets[0]!.write(`${'z'.repeat(64996)}\r\n`)
+  await once(sockets[0]!, 'data')
+  t.equal(await answersTo(port, ['peek 2\r\n']), `FOUND 2 65000\r\nxxxx${'z'.repeat(64996)}\r\n`)
+  for (const socket of sockets) socket.destroy()
+})
+
+t.test('a worker that leaves is lost, but a stop and an unanswered reserve cost its jobs nothing', async t => {
+  const { port, server, leader } = await start(t)
+  const postponed: unknown[] = []
+  const ask = leader.ask.bind(leader)
+  leader.ask = (question, answer) => {
+    if (question.kind === 'abandon-jobs') postponed.push(question.postpone)
+    ask(question, answer)
+  }
+  const work = async (commands: string): Promise<net.Socket> => {
+    const socket = net.connect(port, '127.0.0.1').on('error', () => {})
+    socket.write(commands)
+    await once(socket, 'data')
+    return socket
+  }
+  await answersTo(port, ['put 0 0 60 1\r\nx\r\n'])
+  ;(await work('reserve\r\nreserve\r\n')).resetAndDestroy()
+  await until(() => postponed.length === 2)
+  t.same(postponed.splice(0), [true, false], 'the reserve that waits, and the job that it has')
+  const socket = await work('reserve\r\n')
+  server.end()
+  t.same(postponed, [true])
+  socket.destroy()
+})

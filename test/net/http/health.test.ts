@@ -12,7 +12,14 @@ function metadata (controller: number): MetadataCache {
 t.test('a broker is healthy when it can serve what it holds', async t => {
   const isHealthy = (facts: Partial<HealthFacts>): boolean => {
     const { healthy, text } = healthOf({
-      node: 'a', metadata: metadata(1), isAlone: true, quarantinedPartitions: 0, refusingPartitions: 0, leaderlessPartitions: 0, ...facts
+      node: 'a',
+      metadata: metadata(1),
+      isAlone: true,
+      quarantinedPartitions: 0,
+      refusingPartitions: 0,
+      leaderlessPartitions: 0,
+      stalledPartitions: 0,
+      ...facts
     })
     t.match(text, { status: healthy ? 'ok' : 'degraded', leaderlessPartitions: facts.leaderlessPartitions ?? 0 })
     return healthy
@@ -21,6 +28,7 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
   t.equal(isHealthy({ metadata: new MetadataCache() }), false, 'it does not know its topics yet')
   t.equal(isHealthy({ quarantinedPartitions: 1 }), false)
   t.equal(isHealthy({ refusingPartitions: 1 }), false)
+  t.equal(isHealthy({ stalledPartitions: 1, isAlone: false }), false)
   t.equal(isHealthy({ leaderlessPartitions: 1 }), false, 'a partition is still being opened')
   t.equal(isHealthy({ metadata: metadata(-1) }), false, 'its metadata takes no writes')
   t.equal(isHealthy({ metadata: metadata(-1), leaderlessPartitions: 1, isAlone: false }), true, 'in a cluster that may be the fault of others')

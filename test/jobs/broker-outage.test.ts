@@ -1,0 +1,56 @@
+/** BrokerStorage when its broker goes away or silent, and when it is closed with calls in flight. */
+import t, { type Test } from 'tap'
+import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
+import { openProxiedBroker, type OutageProxy } from '../client/outage-kit.ts'
+import { until } from '../until.ts'
+
+const job = { topic: 'a', body: Buffer.from('x'), priority: 0, delayMs: 0, ttrMs: 600_000 }
+const never = new AbortController().signal
+
+/** The timeout is beyond that of the test, so no call here ends by it. */
+async function start (t: Test): Promise<{ storage: BrokerStorage, proxy: OutageProxy }> {
+  const { proxy } = await openProxiedBroker(t)
+  const storage = new BrokerStorage({ brokers: proxy.address, timeoutMs: 3_600_000 })
+  t.teardown(async () => await storage.close())
+  await storage.open()
+  return { storage, proxy }
+}
+
+t.test('a claim whose response is lost gets the same job after the outage, at no cost', async t => {
+  const { storage, proxy } = await start(t)
+  await storage.put([job])
+  proxy.dropResponses()
+  const { requestBytes } = proxy
+  const claiming = storage.claim(['a'], 1, 'token', never)
+  await until(() => proxy.requestBytes > requestBytes)
+  proxy.goAway()
+  const { accepted } = proxy
+  await until(() => proxy.accepted > accepted + 1)
+  proxy.recover()
+  t.match(await claiming, [{ id: 1, attempts: 1, crashes: 0 }])
+})
+
+t.test('an aborted claim and close() end while the broker is silent', async t => {
+  const { storage, proxy } = await start(t)
+  proxy.goSilent()
+  const waiting = new AbortController()
+  const { requestBytes } = proxy
+  const claiming = storage.claim(['a'], 1, 'token', waiting.signal)
+  await until(() => proxy.requestBytes > requestBytes)
+  waiting.abort()
+  t.same(await claiming, [])
+  await Promise.all([t.rejects(storage.put([job]), { code: 'CLOSED' }), storage.close(), storage.close()])
+})
+
+t.test('close() finishes the calls before it, and fails waiting claims and later calls', async t => {
+  const { storage } = await start(t)
+  await storage.put([job])
+  const [claimed] = await storage.claim(['a'], 1, 'token')
+  const waiting = t.rejects(storage.claim(['b'], 1, 'other', never), { code: 'CLOSED' })
+  const calls = Promise.all([storage.finish(claimed!, 'token', { to: 'deleted' }), storage.put([job])])
+  await storage.close()
+  t.same(await calls, [true, [2]])
+  await waiting
+  await t.rejects(storage.extend(claimed!, 'token'), { code: 'CLOSED' })
+  await Promise.all([t.rejects(storage.open(), { code: 'CLOSED' }), storage.close()])
+})
