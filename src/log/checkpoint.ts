@@ -10,8 +10,10 @@
  * 64 high watermark f64 | 72 log start offset f64
  * 80 largest timestamp of the written segment f64 | 88 the offset that brought it f64 | 96 its index entries below `written` f64
  * 104 boot id hash u32 | 108 flags u32: 1 = ordered | 112 crc32c of 0..112 u32
+ * 116 when the written segment began f64 | 124 crc32c of 0..124 u32
  * ```
  * `durable` was synced. `written` was handed to the operating system: as good while that system has not been restarted.
+ * The last two fields were added later: versions before 0.2 neither write nor read them.
  */
 import { join } from 'node:path'
 import { crc32c } from '../base/crc32c.ts'
@@ -22,7 +24,8 @@ import { readWhole, syncFile, writeAt } from '../disk/checked-file.ts'
 const magic = 0x524d5163
 const formatVersion = 1
 const slotBytes = 512
-const usedBytes = 116
+const requiredBytes = 116
+const usedBytes = 128
 
 /** A point of the log: everything below `offset` is there; the segment that ends it held `segmentSize` bytes then. */
 export interface LogPoint {
@@ -42,6 +45,8 @@ export interface CheckpointState {
   readonly maxTimestamp: number
   readonly maxTimestampOffset: Offset
   readonly indexEntries: number
+  /** When that segment began, so that restarts do not put off its end. Undefined: an earlier version wrote this. */
+  readonly firstMs?: number | undefined
 }
 
 export function checkpointPath (directory: string): string {
@@ -83,6 +88,8 @@ export class Checkpoint {
     view.setUint32(104, this.#boot)
     view.setUint32(108, state.ordered ? 1 : 0)
     view.setUint32(112, crc32c(bytes.subarray(0, 112)))
+    view.setFloat64(116, state.firstMs ?? Infinity)
+    view.setUint32(124, crc32c(bytes.subarray(0, 124)))
     let created = false
     if (this.#file === undefined) {
       created = this.#sequence === 0
@@ -104,10 +111,11 @@ export class Checkpoint {
 }
 
 function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: CheckpointState } | undefined {
-  if (bytes.length < usedBytes) return undefined
+  if (bytes.length < requiredBytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (view.getUint32(0) !== magic || view.getUint32(4) > formatVersion) return undefined
   if (crc32c(bytes.subarray(0, 112)) !== view.getUint32(112)) return undefined
+  const hasFirstMs = bytes.length >= usedBytes && crc32c(bytes.subarray(0, 124)) === view.getUint32(124)
   const offset = (at: number): Offset => view.getFloat64(at) as Offset
   return {
     sequence: view.getFloat64(8),
@@ -120,7 +128,8 @@ function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: 
       ordered: (view.getUint32(108) & 1) === 1,
       maxTimestamp: view.getFloat64(80),
       maxTimestampOffset: offset(88),
-      indexEntries: view.getFloat64(96)
+      indexEntries: view.getFloat64(96),
+      firstMs: hasFirstMs ? view.getFloat64(116) : undefined
     }
   }
 }

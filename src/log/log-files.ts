@@ -116,7 +116,8 @@ export class LogFiles {
       ordered: this.flush === 'always' && !this.leavingAlways && this.isSynced,
       maxTimestamp: segment.maxTimestamp!,
       maxTimestampOffset: segment.maxTimestampOffset,
-      indexEntries
+      indexEntries,
+      firstMs: segment.firstMs
     }
   }
 

@@ -47,7 +47,7 @@ export class Segment {
   maxTimestamp: number | undefined = -1
   /** The batch that brought `maxTimestamp`. */
   maxTimestampOffset: Offset
-  /** Wall clock at the first append, or when the file was found; for rolling by age. */
+  /** Wall clock at the first append, or the file's last change if no checkpoint has that; for rolling by age. */
   firstMs: number
   /** Of a closed one: when records were last written to it, milliseconds since 1970; undefined: not looked up yet. */
   writtenMs: number | undefined

@@ -75,3 +75,27 @@ for (const [name, input, maxTimestamp, kept] of cases) {
     }
   })
 }
+
+t.test('a segment that is written every day ends by its age, however often the log is opened', async t => {
+  const clock = { now: written }
+  const disk = new FaultyDisk({ chance: seededChance(1), wallMs: () => clock.now })
+  const starts: number[] = []
+  for (let days = 0; days < 17; days++, clock.now += day) {
+    const opened = await Log.open({
+      directory: '/log',
+      disk,
+      pool: new BlockPool(1 << 20),
+      config: defaultLogConfig,
+      clock: { ...systemClock, wallMs: () => clock.now }
+    })
+    if (opened.state === 'damaged') throw new Error(opened.damage.reason)
+    const host = new LogHost(opened.log)
+    host.append(batch({ timestamp: clock.now, records: [{ value: 'a' }] }, Codec.none, clock.now))
+    await host.flush()
+    host.log.applyRetention(clock.now, host)
+    await host.settle(() => host.idle)
+    starts.push(host.log.logStartOffset)
+    await host.log.close()
+  }
+  t.same(starts, [...Array(16).fill(0), 9], 'it ends after a week, and is removed a week later')
+})
