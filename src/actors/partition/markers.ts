@@ -140,7 +140,9 @@ export class Markers {
     const { transactions } = this.#state
     const hanging = transactions?.hanging(now, hangingPace.openMsMax) ?? []
     this.#hangingCount = hanging.length
-    for (const producerId of hanging) this.#outcomes.search(producerId, transactions!, out)
+    // The age of inherited ones is not known here, and each change of leader would start it again.
+    const inherited = transactions?.inherited() ?? []
+    for (const producerId of [...hanging, ...inherited]) this.#outcomes.search(producerId, transactions!, out)
   }
 
   #answerAborts (producerId: number, errorCode: number, out: Outbox): void {

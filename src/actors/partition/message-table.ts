@@ -33,6 +33,7 @@ export class MessageTable {
   }
 
   get count (): number { return this.#count }
+  get capacity (): number { return this.#capacity }
 
   /** Returns the place of the newest entry with this hash, valid until the next change; -1: there is none. */
   find (hash: Uint32Array): number {
@@ -58,7 +59,7 @@ export class MessageTable {
   /** Takes in a message that stands behind all others. Without room the oldest is forgotten. */
   add (hash: Uint32Array, offset: number, time: number): void {
     if (this.#count === this.#entriesMax) this.#count--
-    else if (this.#count === this.#capacity) this.#grow()
+    else if (this.#count === this.#capacity) this.#resize(2 * this.#capacity)
     const mask = this.#capacity - 1
     const place = this.#end & mask
     const at = place * wordsEach
@@ -83,9 +84,12 @@ export class MessageTable {
     }
   }
 
-  /** Forgets the oldest, up to the first whose time is `timeMin` or later. */
+  /** Forgets the oldest, up to the first whose time is `timeMin` or later, and frees the memory of a burst. */
   expire (timeMin: number): void {
     while (this.#count > 0 && this.timeAt((this.#end - this.#count) & (this.#capacity - 1)) < timeMin) this.#count--
+    let capacity = this.#capacity
+    while (capacity > capacityMin && this.#count <= capacity / 4) capacity /= 2
+    if (capacity < this.#capacity) this.#resize(capacity)
   }
 
   /** @param below  what stands at or behind it is left out */
@@ -120,9 +124,9 @@ export class MessageTable {
     this.#count = 0
   }
 
-  #grow (): void {
+  #resize (capacity: number): void {
     const entries = this.toBytes(Infinity)
-    this.#allocate(2 * this.#capacity)
+    this.#allocate(capacity)
     this.addBytes(entries)
   }
 }

@@ -218,10 +218,14 @@ export class ProducerState {
     }
   }
 
-  /** Forgets producers whose newest batch is older than `timestamp` (milliseconds since 1970). */
-  expire (timestamp: number): void {
+  /**
+   * Forgets producers whose newest batch is older than `timestamp` (milliseconds since 1970).
+   * @param recentFrom  batches from this offset on arrived recently, whatever their timestamps say, and may be retried
+   */
+  expire (timestamp: number, recentFrom = Infinity): void {
     for (const [id, producer] of this.#producers) {
-      if (producer.lastTimestamp < timestamp && !this.#isOpen(id)) this.#forget(id)
+      if (producer.lastTimestamp >= timestamp || this.#isOpen(id)) continue
+      if ((lastOf(producer)?.lastOffset ?? -1) < recentFrom) this.#forget(id)
     }
   }
 

@@ -86,6 +86,11 @@ export class Transactions {
     return found
   }
 
+  /** Returns the producers whose transactions began under an earlier leader, and whose coordinators have not answered. */
+  inherited (): number[] {
+    return this.#open.values().filter(({ number }) => number === undefined).map(({ producerId }) => producerId).toArray()
+  }
+
   /** A batch of a transaction stands in the log. */
   wrote (producerId: number, epoch: number, offset: number): void {
     if (this.#open.has(producerId)) return

@@ -27,6 +27,8 @@ export const retentionPace = { checkMs: 30_000 } // less in simulations, which l
 const snapshotBytes = 64 * 1024 * 1024
 /** A producer that has not written for this long is forgotten: clients give up long before. */
 const producerIdleMsMax = 24 * 3600 * 1000
+/** A producer that writes old timestamps is kept for one or two such periods: longer than clients retry by default. */
+const retryPeriodMs = 10 * 60_000
 
 interface UpkeepDue extends Message { readonly kind: 'upkeep' }
 interface RetentionCheck extends Message { readonly kind: 'retention-check' }
@@ -62,6 +64,8 @@ export class Upkeep {
   #snapshotVersion: number
   /** Where the log ended when that was looked at last. */
   #endSeen: Offset
+  /** Where the log ended when the previous and the present retry period began, and when the present one ends. */
+  #recent: { readonly from: number, readonly nextFrom: number, readonly untilMs: number }
 
   constructor (options: UpkeepOptions) {
     this.#options = options
@@ -70,6 +74,7 @@ export class Upkeep {
     this.#pending = options.pending
     this.#snapshotVersion = options.replica.state.configurations.version
     this.#endSeen = options.replica.log.logEndOffset
+    this.#recent = { from: this.#endSeen, nextFrom: this.#endSeen, untilMs: -Infinity }
     this.#bytesSinceSnapshot = bytesBehindSnapshot(options.replica.log)
     this.#noteSaved()
   }
@@ -87,7 +92,7 @@ export class Upkeep {
   followDate (out: Outbox, now: number): boolean {
     const { log } = this.#replica
     if (log.isWorking) return true
-    const isCovered = this.#applyRetention(out, now)
+    const isCovered = this.#applyRetention(out, now, Infinity)
     if (this.#canSaveSnapshot) log.checkpoint(out, this.#takeSavableSnapshot())
     return log.isWorking || !isCovered || this.#pending.isDelivering
   }
@@ -193,12 +198,19 @@ export class Upkeep {
     return snapshot
   }
 
+  /** Returns an offset at or below all batches that arrived in the last retry period. */
+  #recentFrom (now: number): number {
+    const { nextFrom, untilMs } = this.#recent
+    if (now >= untilMs) this.#recent = { from: nextFrom, nextFrom: this.#endSeen, untilMs: now + retryPeriodMs }
+    return this.#recent.from
+  }
+
   /** Forgets what is too old or too much. Returns false if some of it waits for a snapshot. */
-  #applyRetention (out: Outbox, now: number): boolean {
+  #applyRetention (out: Outbox, now: number, recentFrom = this.#recentFrom(now)): boolean {
     const { state, check } = this.#options
     const wallMs = this.#options.wallMs(now)
     check.askClock(now)
-    state.producers.expire(wallMs - producerIdleMsMax)
+    state.producers.expire(wallMs - producerIdleMsMax, recentFrom)
     state.dedup?.expire(wallMs)
     const { log } = this.#replica
     state.transactions?.forgetBefore(log.logStartOffset)

@@ -271,6 +271,20 @@ t.test('a disk without space for a snapshot is freed by a deletion, and gets the
   await cluster.close()
 })
 
+t.test('a producer that writes old timestamps is remembered for as long as it may retry', async t => {
+  const cluster = new PartitionCluster({ initial: [1] })
+  cluster.aheadMs = nowMs
+  const leader = await cluster.elected()
+  await cluster.run(35_000)
+  const old = { producerId: 7, producerEpoch: 0, baseSequence: 0, timestamp: 1000 }
+  const { baseOffset } = await sent(cluster, leader, ['a'], old)
+  await cluster.run(9 * 60_000)
+  t.match(await sent(cluster, leader, ['a'], old), { errorCode: 0, baseOffset })
+  await cluster.run(13 * 60_000)
+  t.equal(leader.state.producers.size, 0)
+  await cluster.close()
+})
+
 t.test('a transaction is neither compared nor remembered', async t => {
   const state = new PartitionState(byId)
   const batch = batchOf([withId('a')], { producerId: 5, producerEpoch: 0, baseSequence: 0, attributes: 0x10 })

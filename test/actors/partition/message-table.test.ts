@@ -78,3 +78,11 @@ t.test('bytes from anywhere in a larger message can be restored', async t => {
   const place = again.find(hashOf(5))
   t.same([again.offsetAt(place), again.timeAt(place)], [2 ** 40, 1.5e12])
 })
+
+t.test('the memory of a burst is freed when its messages expire', async t => {
+  const table = new MessageTable(100_000)
+  for (let id = 0; id < 10_000; id++) table.add(hashOf(id), id, id)
+  table.expire(9990)
+  t.equal(table.capacity, 256)
+  t.same([table.find(hashOf(9989)), table.offsetAt(table.find(hashOf(9990)))], [-1, 9990])
+})

@@ -234,6 +234,18 @@ t.test('a transaction that hangs ends as its coordinator says; if all are certai
   await done(cluster)
 })
 
+t.test('a new leader asks about inherited transactions at its first check, so restarts do not hide one that hangs', async t => {
+  const { cluster, leader } = await setUp()
+  await cluster.begin(leader, 4)
+  await leader.stop()
+  leader.start()
+  await cluster.until(() => cluster.questions(leader).some(({ question }) => question.kind === 'find-outcome'), 'it asks', 40_000)
+  cluster.tellOutcome(leader)
+  await cluster.run(10)
+  t.same([leader.state.transactions!.openCount, cluster.lost], [0, [7]])
+  await done(cluster)
+})
+
 t.test('the next transaction begins, and the marker of the last one was lost: that is aborted first', async t => {
   const { cluster, leader } = await setUp()
   await cluster.begin(leader, 1)
