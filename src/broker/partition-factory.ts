@@ -4,6 +4,7 @@ import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import { nothingPending } from '../actors/pending/pending.ts'
 import { readsOf } from '../actors/pending/reads.ts'
 import { TurnShare } from '../actors/pending/turn-share.ts'
+import { BelievedDate } from '../actors/timing-wheel/believed-date.ts'
 import { JoinRoom } from '../actors/partition/join-room.ts'
 import { Partition, type PartitionMetrics } from '../actors/partition/partition.ts'
 import type { PartitionConfig } from '../actors/partition/messages.ts'
@@ -13,7 +14,7 @@ import { Traffic } from '../actors/partition/traffic.ts'
 import { CoordinatorShard } from '../actors/shard/coordinator-shard.ts'
 import { type CoordinatedEntries, coordinatedEntries, membersOf, openShard, type Shard, takeTransactionCounts } from './coordinator-shards.ts'
 import { partitionConfig } from './partition-config.ts'
-import type { Clock } from '../base/clock.ts'
+import { type Clock, ManualClock } from '../base/clock.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/internal-topics.ts'
 import type { Chance } from '../base/prng.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -59,6 +60,8 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
 }
 
 export class PartitionFactory {
+  /** The date by which pending messages are due on this thread. */
+  readonly date: BelievedDate
   readonly #options: PartitionFactoryOptions
   readonly #open = new Map<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
@@ -74,6 +77,7 @@ export class PartitionFactory {
 
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
+    this.date = new BelievedDate(() => options.clock.wallMs(), options.clock instanceof ManualClock)
     this.#retention = new RetentionReport(options)
     this.#stalls = new StallWatch(options.logger)
     this.#share = new TurnShare(() => options.context.system.turn)
@@ -220,6 +224,7 @@ export class PartitionFactory {
         featureLevel: this.#options.featureLevel,
         move: thread => this.#move(topicId, partition, thread),
         wheel: wheelId(context.threads, context.thread),
+        dateDoubt: now => this.date.doubt(now),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         share: this.#share,
         leaders: networkId(context.thread),

@@ -15,7 +15,6 @@ import { jobCodecs } from '../actors/jobs/codec.ts'
 import { partitionCodecs } from '../actors/partition/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
 import { Votes } from '../replica/votes.ts'
-import { ManualClock } from '../base/clock.ts'
 import type { BrokerConfig } from '../base/config.ts'
 import type { ActorId } from '../base/ids.ts'
 import type { Logger } from '../base/logger.ts'
@@ -26,7 +25,6 @@ import { reachableThreads, requestSettings } from './request-settings.ts'
 import { spendReserve } from '../disk/data-directory.ts'
 import { HardStateStore } from '../disk/hard-state-store.ts'
 import { ReadThrottle } from '../log/read-throttle.ts'
-import { BelievedDate } from '../actors/timing-wheel/believed-date.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
 import { findTimestamp } from '../log/timestamp-search.ts'
@@ -182,6 +180,7 @@ class Reactor {
       if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#partitions.measure()
+      this.#partitions.date.at(clock.monotonicMs())
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()
@@ -218,10 +217,7 @@ class Reactor {
   }
 
   #makeWheel (): TimingWheelActor {
-    const { clock } = this.#ports
-    const date = new BelievedDate(() => clock.wallMs())
-    // A date that is moved by hand is meant.
-    return new TimingWheelActor(clock instanceof ManualClock ? () => clock.wallMs() : now => date.at(now), clock.monotonicMs())
+    return new TimingWheelActor(now => this.#partitions.date.at(now), this.#ports.clock.monotonicMs())
   }
 
   // ---- edge

@@ -27,7 +27,8 @@ export const mayDelay = (payload: Uint8Array): boolean => Buffer.prototype.inclu
 
 export class DelayedBatch {
   readonly #entries: EntryWriter
-  readonly #schedule = new Schedule()
+  /** The usual terms. */
+  readonly schedule = new Schedule()
   readonly #header = new Header()
   readonly #parts = new RecordParts()
   #copiedEnd = 0
@@ -54,7 +55,7 @@ export class DelayedBatch {
    * @param terms    what headers make of a message
    * @throws RecordError  they are no records
    */
-  split (batch: Uint8Array, payload: Uint8Array, nowMs: number, { delayMsMax }: DelayLimits, terms: Terms = this.#schedule): DelayProblem {
+  split (batch: Uint8Array, payload: Uint8Array, nowMs: number, { delayMsMax }: DelayLimits, terms: Terms = this.schedule): DelayProblem {
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0

@@ -2,7 +2,7 @@
  * The rows of a pending store, as columns: a row costs about 36 bytes with its place in the table of ids, however large its message is,
  * which stays in the log. What few rows have, own ids and all that half messages and jobs need, stands apart.
  *
- * A row keeps its number as long as it lives; the number of one that ended is given to another.
+ * The number of a row that ended is given to another. A living row keeps its number, unless {@link Rows.compact} moves it.
  */
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
@@ -29,6 +29,22 @@ export const RowState = {
 } as const
 
 const sizeMin = 64
+/** Tests and simulations make them less. */
+export const shrinkLimits = {
+  /** A table with this capacity in rows is left as it is. */
+  keptSizeMax: 4096,
+  /** Rows that one step moves: some milliseconds. */
+  stepMoves: 16_384
+}
+/** A table shrinks when it has this many places for each row. */
+const sparseRatio = 8
+
+/** Knows rows by their numbers. */
+export interface RowMover {
+  canMove (row: number): boolean
+  /** All columns are at `to` now, and `from` is free. */
+  moved (from: number, to: number): void
+}
 
 /** Columns in which most rows have nothing. */
 interface Rare { ownId: string, priority: number, attempts: number, token: number }
@@ -91,7 +107,7 @@ export class Rows {
   id (row: number): number { return this.#ids[row]! }
   due (row: number): number { return this.#dues[row]! }
   /** 0: the number is free. */
-  state (row: number): number { return this.#states[row]! }
+  state (row: number): number { return this.#states[row] ?? 0 }
   /** How many rows are in a state, see {@link RowState}. */
   countIn (state: number): number { return this.#counts[state]! }
   bodyBytes (row: number): number { return this.#sizes[row]! }
@@ -150,7 +166,7 @@ export class Rows {
    */
   beginLoad (rows: number, segments: readonly number[], tubes: readonly string[]): void {
     this.jobs?.beginLoad(tubes)
-    this.#resize(Math.max(sizeMin, 2 ** Math.ceil(Math.log2(rows))))
+    this.#resize(sizeFor(rows))
     this.#byId.reserve(rows)
     for (const [number, segment] of segments.entries()) {
       this.#bodyFiles.push({ segment, rows: 0, bytes: 0 })
@@ -193,6 +209,42 @@ export class Rows {
     this.#leaveFile(row)
     this.#forgetRare(row)
     this.setState(row, 0)
+    this.#addFree(row)
+  }
+
+  /**
+   * Gives back the memory of a table that is nearly empty. The few rows that outlive a burst may have any numbers, so
+   * the highest ones move to free low ones first. Rows of open transactions stay.
+   * @returns how many rows moved; call it again until that is 0
+   */
+  compact (mover: RowMover): number {
+    const { count } = this
+    if (this.#ids.length <= Math.max(shrinkLimits.keptSizeMax, sparseRatio * count)) return 0
+    let moves = 0
+    for (let from = this.#used - 1, to = 0; from >= count && moves < shrinkLimits.stepMoves; from--) {
+      if (this.#states[from] === 0 || this.#states[from] === RowState.open || !mover.canMove(from)) continue
+      to = this.#states.indexOf(0, to)
+      this.#move(from, to)
+      mover.moved(from, to)
+      moves++
+    }
+    while (this.#used > 0 && this.#states[this.#used - 1] === 0) this.#used--
+    // New rows get the lowest numbers.
+    this.#free = -1
+    for (let row = this.#used - 1; row >= 0; row--) if (this.#states[row] === 0) this.#addFree(row)
+    if (sizeFor(this.#used) < this.#ids.length) this.#resize(sizeFor(this.#used))
+    return moves
+  }
+
+  /** Leaves the chain of free numbers broken. */
+  #move (from: number, to: number): void {
+    const [id, columns, place] = [this.id(from), this.columns(from), this.place(from)]
+    this.remove(from)
+    this.#addFree(to)
+    this.set(id, columns, place)
+  }
+
+  #addFree (row: number): void {
     this.#positions[row] = this.#free + 1
     this.#free = row
   }
@@ -243,16 +295,18 @@ export class Rows {
 
   /** Memory that no row has touched is not there yet: doubling costs address space alone. */
   #resize (size: number): void {
-    const larger = <T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T => {
-      to.set(from)
+    const copied = <T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T => {
+      to.set(from.subarray(0, size))
       return to
     }
-    this.#ids = larger(this.#ids, new Float64Array(size))
-    this.#dues = larger(this.#dues, new Float64Array(size))
-    this.#files = larger(this.#files, new Uint32Array(size))
-    this.#positions = larger(this.#positions, new Uint32Array(size))
-    this.#sizes = larger(this.#sizes, new Uint32Array(size))
-    this.#states = larger(this.#states, new Uint8Array(size))
+    this.#ids = copied(this.#ids, new Float64Array(size))
+    this.#dues = copied(this.#dues, new Float64Array(size))
+    this.#files = copied(this.#files, new Uint32Array(size))
+    this.#positions = copied(this.#positions, new Uint32Array(size))
+    this.#sizes = copied(this.#sizes, new Uint32Array(size))
+    this.#states = copied(this.#states, new Uint8Array(size))
     this.jobs?.resize(size)
   }
 }
+
+const sizeFor = (rows: number): number => Math.max(sizeMin, 2 ** Math.ceil(Math.log2(rows)))

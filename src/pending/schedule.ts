@@ -51,6 +51,12 @@ export class Schedule implements Terms {
   dueMs = none
   ownId = ''
   problem: DelayProblem = DelayProblem.none
+  /**
+   * Set while the clock has jumped ahead of the date that deliveries go by. A delay that ends within `leftMs` counts
+   * from that date, or it would last until the clock is believed. A longer one counts from the clock, or it would end
+   * early then.
+   */
+  doubt: { readonly dateMs: number, readonly leftMs: number } | undefined
 
   begin (): void {
     this.dueMs = none
@@ -60,8 +66,8 @@ export class Schedule implements Terms {
 
   take (header: Header, nowMs: number): boolean {
     if (header.is(names.deliverAt)) this.#takeMoment(header.decimal())
-    else if (header.is(names.delayMs)) this.#takeTime(nowMs, header.decimal())
-    else if (header.is(names.level)) this.#takeTime(nowMs, delayOf(header.decimal()))
+    else if (header.is(names.delayMs)) this.#takeDelay(nowMs, header.decimal())
+    else if (header.is(names.level)) this.#takeDelay(nowMs, delayOf(header.decimal()))
     else if (header.is(names.id)) this.#takeId(header.ownId())
     else if (isSchedule(header)) this.#fail(DelayProblem.unknownHeader)
     else return false
@@ -71,6 +77,10 @@ export class Schedule implements Terms {
   #takeId (ownId: string): void {
     if (ownId === '' || this.ownId !== '') return this.#fail(DelayProblem.ownIdMalformed)
     this.ownId = ownId
+  }
+
+  #takeDelay (nowMs: number, delayMs: number): void {
+    this.#takeTime(this.doubt !== undefined && delayMs < this.doubt.leftMs ? this.doubt.dateMs : nowMs, delayMs)
   }
 
   /** @param atMs  since 1970; -1: the value is no number */

@@ -35,6 +35,8 @@ const wordsPerRing = ringSlots / 32
 const loose = widths.length * ringSlots
 const placesMin = 4096
 const placeBytes = 22
+/** The wheel shrinks when it has this many places for each that is in use. */
+const sparseRatio = 4
 /** Stands for "no place", and marks free places in the links back. */
 const free = -1
 const ownerMax = 0xffff
@@ -134,6 +136,27 @@ export class TimingWheel {
       if (this.#count === 0) return 0
     }
     return end < this.#used ? end : 0
+  }
+
+  /**
+   * Gives memory back if few of the places are in use, as after a burst that some entries outlive. Then all handles and
+   * the position of {@link removeOf} are void.
+   * @param max  it does nothing with more entries than this
+   */
+  shrink (max: number): void {
+    if (this.#count > max || this.#next.length <= sparseRatio * (loose + this.#count)) return
+    const [next, due, rows, owners] = [this.#next, this.#due, this.#rows, this.#owners]
+    this.#count = 0
+    this.#clear()
+    for (let list = 0; list <= loose; list++) {
+      for (let old = next[list]!; old !== list; old = next[old]!) {
+        const entry = this.#take()
+        this.#owners[entry] = owners[old]!
+        this.#rows[entry] = rows[old]!
+        this.#due[entry] = due[old]!
+        this.#link(entry, list)
+      }
+    }
   }
 
   /**

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { BelievedDate } from '../../src/actors/timing-wheel/believed-date.ts'
+import type { WheelDue } from '../../src/actors/timing-wheel/messages.ts'
 import { TimingWheelActor } from '../../src/actors/timing-wheel/timing-wheel.ts'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId } from '../../src/base/ids.ts'
@@ -11,12 +12,16 @@ type Told = [owner: number, items: number[]]
 class Thread {
   now = 0
   readonly told: Told[] = []
+  readonly partial: boolean[] = []
   ticks = 0
   timers: Array<{ readonly at: number, readonly id: number, readonly message: Message }> = []
   readonly wheel = new TimingWheelActor(now => 1_000_000 + now, 0)
   #ids = 0
   readonly #out = {
-    tell: (owner: ActorId, { items }: { items: number[] }) => { this.told.push([owner, [...items].sort((a, b) => a - b)]) },
+    tell: (owner: ActorId, { items, isPartial }: WheelDue) => {
+      this.told.push([owner, [...items].sort((a, b) => a - b)])
+      this.partial.push(isPartial)
+    },
     timer: (delayMs: number, message: Message) => {
       this.timers.push({ at: this.now + delayMs, id: ++this.#ids, message })
       return this.#ids
@@ -100,4 +105,32 @@ t.test('a clock that jumps ahead is believed after a minute, one that goes back 
   wallMs += 3_600_000
   t.equal(date.at(70_000), 1_019_000)
   t.equal(date.at(130_000), 4_610_000)
+})
+
+t.test('the minute of doubt counts from when the clock was last seen right', async t => {
+  let wallMs = 1_000_000
+  const date = new BelievedDate(() => wallMs)
+  date.at(0)
+  wallMs += 75_000 + 600_000
+  t.equal(date.at(75_000), wallMs)
+})
+
+t.test('a clock that returns from a step back is believed at once', async t => {
+  let wallMs = 1_000_000
+  const date = new BelievedDate(() => wallMs)
+  date.at(0)
+  wallMs += 1000 - 600_000
+  t.equal(date.at(1000), 401_000)
+  wallMs += 1000 + 600_000
+  t.equal(date.at(2000), 1_002_000)
+  wallMs += 1000 + 600_000
+  t.same(date.doubt(3000), { dateMs: 1_003_000, leftMs: 59_000 }, 'a further jump is not')
+})
+
+t.test('an owner is told when more is due than one turn hands out', async t => {
+  const thread = new Thread()
+  thread.add(7, Array.from({ length: 20_000 }, () => 10))
+  thread.run(20)
+  t.same(thread.told.map(([, items]) => items.length), [10_000, 10_000, 0])
+  t.same(thread.partial, [true, true, false])
 })

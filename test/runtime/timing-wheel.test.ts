@@ -155,3 +155,15 @@ t.test('a wheel that gives up its memory with the last entry of an owner works o
   wheel.advance(20, (_owner, row) => due.push(row), 10_000)
   t.same([due.length, wheel.count, wheel.nextDue], [10, 0, Infinity])
 })
+
+t.test('a wheel gives back the memory of a burst while a few entries stay', async t => {
+  const wheel = new TimingWheel(0)
+  const { bytes } = wheel.stats
+  for (let row = 0; row < 50_000; row++) wheel.insert(row % 7, row, row % 10_000 === 9999 ? 40 * day - row : 5)
+  wheel.advance(5, () => {}, 100_000)
+  wheel.shrink(100)
+  t.equal(wheel.stats.bytes, bytes)
+  const due: number[][] = []
+  t.ok(wheel.advance(40 * day, (owner, row) => due.push([owner, row]), 100))
+  t.same(due, [49_999, 39_999, 29_999, 19_999, 9999].map(row => [row % 7, row]))
+})

@@ -20,6 +20,7 @@ import { baseSequenceOf, batchHeaderBytes, codecOf, isTransactional, lastOffsetD
 import { RecordError } from '../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import type { DateDoubt } from '../timing-wheel/messages.ts'
 
 export const unpackedBytesMax = 32 * 1024 * 1024
 /** Of each batch that is written. It may be written again together with others, and brokers send each other no more than 32 MiB in one piece. */
@@ -65,6 +66,11 @@ export class Intake {
   constructor (replica: PendingReplica, state: PendingState) {
     this.#replica = replica
     this.#state = state
+  }
+
+  /** See {@link Schedule.doubt}. */
+  doubt (doubt: DateDoubt | undefined): void {
+    this.#batch.schedule.doubt = doubt
   }
 
   /**

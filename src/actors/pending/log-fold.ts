@@ -12,6 +12,7 @@ import type { Offset } from '../../base/ids.ts'
 import type { ReadPlan } from '../../log/read-plan.ts'
 import { FreshEntries } from '../../pending/fresh-entries.ts'
 import { RowsReader, RowsWriter } from '../../pending/rows-file.ts'
+import { type RowMover, shrinkLimits } from '../../pending/rows.ts'
 import { PendingStore } from '../../pending/store.ts'
 import { baseOffsetOf, batchBytesOf, BatchFault, isControl, nextOffsetOf, validateStoredBatch } from '../../record/record-batch.ts'
 import type { PendingReplica } from './ports.ts'
@@ -65,6 +66,8 @@ export class LogFold {
   /** Appended or read since the last file of rows. */
   #bytes = 0
   #fileBytes = 0
+  /** The rows that the newest file has places for. */
+  #fileRows = 0
   #writer: RowsWriter | undefined
   /** The lowest end that the log was cut to: a file of rows that tells of more was read before. */
   #cutTo = Infinity
@@ -139,6 +142,20 @@ export class LogFold {
     return true
   }
 
+  /**
+   * See {@link Rows.compact}. Once the table is small, a file of rows from the time of the burst is replaced, so that a
+   * start does not have to load it.
+   */
+  compact (mover: RowMover, out: Outbox): number {
+    // A writer would miss rows that move to where it has been.
+    if (this.#isLoading || this.#writer !== undefined) return 0
+    const { rows } = this.store
+    const moves = rows.compact(mover)
+    const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.end)
+    if (moves === 0 && isFileLarge) this.#write(this.#writer = new RowsWriter(this.store), out)
+    return moves
+  }
+
   /** Leaves the next start little to fold. */
   async close (): Promise<void> {
     if (this.#isLoading || this.#waits || this.#bytes < foldLimits.unsavedBytesMax) return
@@ -166,6 +183,7 @@ export class LogFold {
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store
+    this.#fileRows = store.rows.end
   }
 
   #taken ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
@@ -190,6 +208,7 @@ export class LogFold {
     const bytes = writer.finish()
     this.#writer = undefined
     this.#fileBytes = bytes.length
+    this.#fileRows = this.store.rows.end
     this.#bytes = 0
     this.#replica.log.saveRows({ offset: this.store.end as Offset, bytes }, out)
   }

@@ -19,7 +19,7 @@ import { PendingStore, type RowsWatcher } from '../../pending/store.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
 import { refusal, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../partition/messages.ts'
-import type { WheelDue } from '../timing-wheel/messages.ts'
+import type { DateDoubt, WheelDue } from '../timing-wheel/messages.ts'
 import type { JobCounts } from '../jobs/tubes.ts'
 import { isJobEvent, type JobEvent, JobQueue, type JobSettings } from '../jobs/job-queue.ts'
 import { refuse, type JobMessage } from '../jobs/messages.ts'
@@ -63,6 +63,8 @@ export interface PendingMetrics {
 export interface PendingOptions extends DeliveriesOptions, JobSettings {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
+  /** Whether the wheel doubts the clock at the monotonic moment `now`. By default it never does. */
+  readonly dateDoubt?: (now: number) => DateDoubt | undefined
   /** Knows on every replica where the first pending message was put into the log. */
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number, highestJob: number } & PendingState
   /** All rows are jobs: there are no messages. */
@@ -98,6 +100,8 @@ export class Pending implements RowsWatcher {
   #pauses = false
   /** The store begins anew: what was known of its rows is void. */
   #isCut = false
+  /** The table of rows has more to move before it is small again. */
+  #isCompacting = false
   #delivered = 0
   #cancelled = 0
   #out: Outbox | undefined
@@ -147,7 +151,7 @@ export class Pending implements RowsWatcher {
   get needsPromptRetention (): boolean { return this.#jobs !== undefined || this.#room.isShort }
   /** {@link releaseFiles} has something to do. */
   get needsUpkeep (): boolean {
-    return this.store !== undefined && (this.#keptFiles.isOutdated(this.store) || this.#room.isShort)
+    return this.store !== undefined && (this.#keptFiles.isOutdated(this.store) || this.#room.isShort || this.#isCompacting)
   }
 
   /** The disk has too little room for more messages: what is pending needs it. */
@@ -162,6 +166,7 @@ export class Pending implements RowsWatcher {
     const { state } = this.#options
     const { logEndOffset } = this.#replica.log
     const isReady = this.#isReady || (this.#fold === undefined && this.#replica.established)
+    this.#intake.doubt(this.#options.dateDoubt?.(now))
     const taken = this.#intake.take(records, prepares, limits, this.store, isReady, this.#dateMs(now), out)
     if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
     return taken
@@ -205,14 +210,33 @@ export class Pending implements RowsWatcher {
     const { store } = this
     if (store === undefined) return
     this.#keptFiles.release(store)
+    if (this.#isCompacting) this.#compact(out)
     if (this.#isReady) this.#carry.look(store, out)
   }
 
   /** Gives back the memory of an earlier burst. Call it now and then. */
-  shrink (_out: Outbox): void {
+  shrink (out: Outbox): void {
+    if (this.#fold === undefined) return
     this.#intake.shrink()
     this.#deliveries.shrink()
     this.#carry.shrink()
+    this.#compact(out)
+  }
+
+  /** Gives some rows lower numbers, if the table is nearly empty. */
+  #compact (out: Outbox): void {
+    const jobs = this.#jobs
+    const moves = this.#fold!.compact({
+      canMove: row => !this.#busy.has(row) && jobs?.canMove(row) !== false,
+      moved: (from, to) => jobs === undefined ? this.#halves.forget(from) : jobs.moved(from, to)
+    }, out)
+    this.#isCompacting = moves > 0
+    jobs?.shrunk()
+    if (moves === 0 || !this.#isReady || jobs !== undefined) return
+    // The wheel and the queue of due rows know the old numbers.
+    this.#deliveries.forgetDue()
+    this.#alarms.begin(out)
+    this.#alarms.flush(out)
   }
 
   /** Call it now and then while the partition is written to. */

@@ -33,4 +33,12 @@ export interface WheelDue extends Message {
   readonly isPartial: boolean
 }
 
+/** The clock has jumped ahead, and the wheel goes by an earlier date for now. */
+export interface DateDoubt {
+  /** The wheel's date, in milliseconds since 1970. */
+  readonly dateMs: number
+  /** After so long it believes the clock. */
+  readonly leftMs: number
+}
+
 export type WheelRequest = WheelAdd | WheelForget | WheelWatch

@@ -10,6 +10,8 @@ import type { WheelAdd, WheelDue, WheelRequest } from './messages.ts'
 
 /** Entries that are handed out, moved or looked at in one turn, some milliseconds' work: other actors get theirs in between. */
 const entriesMax = 10_000
+/** The wheel is made smaller in one piece: about as much work. */
+const shrinkEntriesMax = 100_000
 /** However late the next one is due: the clock may be moved meanwhile. */
 const lookMsMax = 1000
 /** Numbers that the wheel has for owners. */
@@ -99,6 +101,7 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     }
     if (!isPartial) this.#due.clear()
     if (this.#isLeft) this.#clean()
+    else this.#wheel.shrink(shrinkEntriesMax)
     this.#sleep(isPartial || this.#isLeft ? 0 : this.#wheel.nextDue - nowMs, out, now)
     return isDue || this.#wheel.nextDue <= nowMs
   }

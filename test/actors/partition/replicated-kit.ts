@@ -8,6 +8,7 @@ import { Partition, type PartitionMessage, type PartitionOptions } from '../../.
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { readsOf } from '../../../src/actors/pending/reads.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
+import { BelievedDate } from '../../../src/actors/timing-wheel/believed-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import type { Traffic } from '../../../src/actors/partition/traffic.ts'
@@ -29,6 +30,8 @@ export interface PartitionClusterOptions extends ClusterOptions {
   readonly delays?: boolean
   /** Messages that come again are left out. */
   readonly dedup?: DedupConfig
+  /** A date that jumps ahead is believed only after a minute, as in a broker. */
+  readonly doubtsJumps?: boolean
   /** It is `__jobs`. */
   readonly holdsJobs?: boolean
   readonly jobs?: JobSettings
@@ -93,8 +96,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
           retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)
         })
         const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
+        const date = new BelievedDate(wallMs, options.doubtsJumps !== true)
         const makeWheel = async (): Promise<TimingWheelActor> => {
-          const wheel = new TimingWheelActor(() => Math.floor(wallMs()), 0)
+          const wheel = new TimingWheelActor(now => date.at(now), this.scheduler.clock.monotonicMs())
           this.wheels.set(node.member, wheel)
           return wheel
         }
@@ -127,6 +131,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           traffic: { count: () => this.wantsMove ? 1 : undefined } as unknown as Traffic,
           move: () => { this.moves++; return undefined },
           wheel: wheelId,
+          dateDoubt: now => date.doubt(now),
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
           share: new TurnShare(() => node.system.turn),
           leaders: controllerId,

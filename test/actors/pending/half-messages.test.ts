@@ -148,3 +148,19 @@ t.test('a delayed message is no half message, and the other way round', async t 
   t.same(values(leader), [])
   await done(cluster)
 })
+
+t.test('a message that the wheel names twice in a turn is put in doubt by one entry', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  const offset = await prepare(cluster, leader, 'shop/a')
+  for (let check = 0; check < 2; check++) await cluster.call(leader, poll)
+  await cluster.run(100)
+  const nowMs = Math.floor(cluster.scheduler.clock.wallMs()) + 1000
+  leader.tell({ kind: 'wheel-due', items: [0, 0], nowMs, isPartial: false })
+  // A second entry would free the row while the first commit delivers it, and the second commit would deliver it again.
+  const commits = [cluster.ask(leader, ask('commit', offset)), cluster.ask(leader, ask('commit', offset))]
+  await cluster.run(100)
+  const delivered = { messages: [{ errorCode: ErrorCode.NONE, state: PendingStatus.delivered }] }
+  t.match(commits.map(commit => cluster.answer(leader, commit)), [delivered, delivered])
+  t.same(values(leader), ['shop/a'])
+  await done(cluster)
+})

@@ -12,7 +12,7 @@ type Fields = Readonly<Record<string, unknown>>
 /** The site itself and what it was made with, memory that is written before it is read, and what is only counted. */
 const passedOver: ReadonlySet<string> = new Set([
   '_options', '_replica', '_reads', '_metrics', '_out', 'watcher', 'correlation', '_batch', '_cursor', '_messages', '_watch',
-  '_bytes', '_fileBytes', '_stale', '_delivered', '_cancelled', 'failed',
+  '_bytes', '_fileBytes', '_fileRows', '_stale', '_delivered', '_cancelled', 'failed',
   'appendedBytes', 'takenBytes', 'inFlightBytes', 'window', '_log', '_seenStart', '_seenEnd'
 ])
 

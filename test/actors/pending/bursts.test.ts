@@ -1,0 +1,112 @@
+/** Many messages are due at once: they fill neither the disk nor memory, and memory returns afterwards. */
+import t from 'tap'
+import { Pending } from '../../../src/actors/pending/pending.ts'
+import { roomLimits } from '../../../src/actors/pending/room.ts'
+import { windowLimits } from '../../../src/actors/pending/write-window.ts'
+import { ErrorCode } from '../../../src/base/error-code.ts'
+import { PendingStatus } from '../../../src/base/pending-status.ts'
+import type { Rows } from '../../../src/pending/rows.ts'
+import { half } from '../../broker/halves.ts'
+import { setUp as setUpJobs } from '../jobs/kit.ts'
+import type { PartitionCluster, Replying } from '../partition/replicated-kit.ts'
+import { append, ask, done, later, put, setUp, values } from './kit.ts'
+
+// A busy machine is no failure.
+t.setTimeout(300_000)
+
+const mib = 1 << 20
+const hourMs = 3_600_000
+const large = 'x'.repeat(250_000)
+const timing = { tickMs: 500 }
+roomLimits.floorBytesMin = 8 * mib
+windowLimits.threadBytesMax = 4 * mib
+
+async function totals (cluster: PartitionCluster, leader: Replying): Promise<{ pending: number, delivered: number }> {
+  return await cluster.call(leader, { kind: 'pending-list', fromMs: 0, untilMs: -1, afterOffset: -1, limit: 0 })
+}
+
+/** Returns the tables of rows of all replicas that run from now on. */
+function watchRows (test: Pick<typeof t, 'teardown'>): () => Rows[] {
+  const all = new Set<Pending>()
+  const { advance } = Pending.prototype
+  Pending.prototype.advance = function (out, now) {
+    all.add(this)
+    advance.call(this, out, now)
+  }
+  test.teardown(() => { Pending.prototype.advance = advance })
+  return () => Array.from(all, ({ store }) => store!.rows)
+}
+
+for (const [order, stepMs] of [['oldest', 1], ['newest', -1]] as const) {
+  t.test(`deliveries wait for room and go on by themselves, ${order} first`, async t => {
+    const { cluster, leader } = await setUp({ initial: [1], timing, config: { segmentBytesMax: mib, retentionMs: 1000 } })
+    const { disk } = leader
+    const [waiting] = await put(cluster, leader, later('next month', 720 * hourMs))
+    const { baseOffset: prepared } = await cluster.call(leader, { ...append(half('shop/a', 'half')), prepares: true })
+    for (let i = 0; i < 40; i++) await put(cluster, leader, later(large, hourMs + stepMs * 1000 * i))
+    disk.capacity = disk.usedBytes + 9 * mib
+    cluster.aheadMs = 2 * hourMs
+    let least = Infinity
+    const isShort = (): boolean => (least = Math.min(least, disk.capacity - disk.usedBytes)) < 4 * mib
+    await cluster.until(isShort, 'deliveries reach the reserve')
+    const refused = await cluster.call(leader, ask('commit', prepared))
+    t.match(refused, { messages: [{ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }] }, 'a commit is answered meanwhile')
+    for (let seconds = 0; seconds < 120 && (await totals(cluster, leader)).pending > 1; seconds++) {
+      for (let i = 0; i < 10; i++) {
+        await cluster.run(100)
+        isShort()
+      }
+    }
+    t.match(await totals(cluster, leader), { pending: 1, delivered: 40 })
+    t.ok(least > mib / 2, `${least} bytes were free at least`)
+    t.equal(leader.replica.term, 1, 'the log never failed')
+    t.match(await cluster.call(leader, ask('cancel', waiting!)), { messages: [{ state: PendingStatus.cancelled }] })
+    await done(cluster)
+  })
+}
+
+t.test('deliveries hold a limited number of bytes while the disk is slow', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  for (let i = 0; i < 48; i++) await put(cluster, leader, later(large, hourMs))
+  leader.disk.delayMs = operation => operation === 'sync' ? 200 : 0.05
+  cluster.aheadMs = hourMs
+  let most = 0
+  await cluster.until(() => {
+    most = Math.max(most, leader.log.pendingBytes)
+    return leader.log.bytes > 2 * 48 * large.length
+  }, 'all are delivered')
+  t.ok(most <= windowLimits.threadBytesMax, `${most} bytes`)
+  await done(cluster)
+})
+
+t.test('after a burst the rows take little memory, and the messages that outlive it come in time', async t => {
+  const tables = watchRows(t)
+  const { cluster, leader } = await setUp({ initial: [1, 2], timing, limits: { messageBytesMax: mib } })
+  const stays = (i: number): boolean => i % 1000 === 999
+  await put(cluster, leader, ...Array.from({ length: 6000 }, (_, i) => stays(i) ? later(`${i}`, 60_000, `${i}`) : later('', 0)))
+  await cluster.run(40_000)
+  t.same(tables().map(({ end }) => end), [6, 6])
+  const cancel = { kind: 'pending-ask', action: 'cancel', messages: [{ offset: -1, ownId: '4999' }] }
+  t.match(await cluster.call(leader, cancel), { messages: [{ state: PendingStatus.cancelled }] })
+  await cluster.run(21_000)
+  t.same(values(leader).filter(value => value !== ''), ['999', '1999', '2999', '3999', '5999'])
+  await done(cluster)
+})
+
+t.test('so do jobs', async t => {
+  const tables = watchRows(t)
+  const jobs = await setUpJobs({ initial: [1], timing })
+  const job = (i: number): object =>
+    ({ tube: i % 1000 === 999 ? 'stays' : 'default', priority: 0, delayMs: 0, ttrMs: hourMs, ownId: '', body: Buffer.from(`${i}`) })
+  const { ids } = await jobs.call({ kind: 'put-jobs', jobs: Array.from({ length: 6000 }, (_, i) => job(i)) })
+  const [held] = await jobs.claim({ tubes: ['stays'] })
+  for (const [i, id] of ids.entries()) {
+    if (i % 1000 !== 999) jobs.cluster.ask(jobs.leader, { kind: 'finish-job', id, token: 0, to: 'deleted', delayMs: 0, priority: -1 })
+  }
+  await jobs.cluster.run(40_000)
+  t.equal(tables()[0]!.end, 1000, 'a reserved job keeps its number')
+  t.ok(await jobs.finish(held.id, held.token, 'deleted'))
+  const claimed = await jobs.claim({ tubes: ['stays'], limit: 10 })
+  t.same(claimed.map(({ text }) => text), ['1999', '2999', '3999', '4999', '5999'])
+  await jobs.done()
+})
