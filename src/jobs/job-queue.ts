@@ -1,5 +1,5 @@
 /** The queue that programs use: it checks what they give, lets workers wait, and leaves the jobs to a storage. */
-import type { Duration } from '../client/arguments.ts'
+import { type Duration, unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
 import { checkedCount, checkedDuration, checkedPriority, checkedTopic, checkedTopics, checkOptions, type JobToPut, newJob, type PutOptions } from './arguments.ts'
@@ -407,7 +407,14 @@ export class JobQueue {
     this.#isClosed = true
     for (const { job } of this.#held.all()) this.#held.drop(job)
     this.#calls.abandon(new RingMQError('CLOSED', 'the queue has stopped without a response: the call may have had its effect'))
-    if (this.#isStarted) await within(giveBackMsMax, this.#closeStorage())
+    if (!this.#isStarted) return
+    const { expired } = this.#lifecycle
+    const closing = this.#closeStorage()
+    closing.catch(() => {})
+    await unlessAborted(expired, async () => await closing).catch(async error => {
+      if (!expired.aborted) throw error
+      await within(reactMsMax, closing)
+    })
   }
 
   async #closeStorage (): Promise<void> {

@@ -2,112 +2,50 @@
  * Connections to MySQL or MariaDB. Work that certainly had no effect is done again for a while: after a deadlock, or when a connection was lost
  * before its commit. When the answer to a commit is lost, nobody knows, and the caller is told.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { systemClock } from '../base/clock.ts'
+import { type InTime, isRetriable, retrying } from '../client/deadlines.ts'
 import { RingMQError } from '../client/error.ts'
+import { isCertificateProblem, messageOf } from './connection-problems.ts'
+import {
+  type ConnectionOptions, loadMySQL2, type MySQL2, MySQLConnection, type Result, type Row, type Session, type Value
+} from './mysql-connection.ts'
 
-/** Text is given as bytes, so that no character set and no mode of the server can change it. */
-export type Value = number | Buffer | null | readonly Value[]
-export type Row = Readonly<Record<string, unknown>>
-export interface Result {
-  /** The first one that the statement gave out. */
-  readonly insertId: number
-  /** Also counts rows that were found and had these values already. */
-  readonly affectedRows: number
-}
-
-export interface Session {
-  rows (sql: string, values?: readonly Value[]): Promise<Row[]>
-  run (sql: string, values?: readonly Value[]): Promise<Result>
-  /** The same for values of many megabytes. They are sent as they are, and not as text of twice the size. */
-  runLarge (sql: string, values: readonly Value[]): Promise<Result>
-}
-
-export interface DatabaseOptions {
-  readonly url: string
-  readonly connectionLimit: number
-  readonly ssl: object | undefined
-}
-
-/** What is used of mysql2, which users install themselves: its types must not be needed to use the other storages. */
-interface Connection {
-  query (options: { readonly sql: string, readonly values: readonly Value[], readonly timeout: number }): Promise<[unknown]>
-  execute (options: { readonly sql: string, readonly values: readonly Value[], readonly timeout: number }): Promise<[unknown]>
-  release (): void
-  destroy (): void
-}
-interface NewConnection {
-  readonly stream: Socket
-  query (sql: string, callback: (error: Error | null) => void): void
-  destroy (): void
-}
-interface Socket {
-  once (event: 'close', listener: () => void): void
-  unref (): void
-}
-interface Pool {
-  on (event: 'connection', listener: (connection: NewConnection) => void): void
-  promise (): { getConnection (): Promise<Connection>, end (): Promise<void> }
-}
-interface MySQL2 {
-  createPool (options: object): Pool
-}
-
-/** How long an answer may take, and how long work is tried again. */
-export const answerMsMax = 10_000
-const pauseMsMax = 200
-/**
- * READ COMMITTED: statements lock the rows that they find, and no gaps between them. The server ends a connection that is silent for `wait_timeout`
- * seconds: a program that hangs within a claim would keep its rows locked for hours.
- */
-const settings = [
-  'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',
-  'SET SESSION autocommit = 1, innodb_lock_wait_timeout = 2, wait_timeout = 60'
-]
 /** This side gives up an idle connection first, so that no call meets one that just ends. */
 const idleMsMax = 30_000
 
-/** Or a lock that another one had for too long. */
-const isDeadlock = (errno: number | undefined): boolean => errno === 1213 || errno === 1205
+/** The server takes no writes, as after a change of the primary. */
+const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
+/** The server has refused the statement, which had no effect and may succeed later. */
+const refusals: ReadonlySet<number> = new Set([
+  1205, 1213, // a lock that another transaction had for too long, a deadlock
+  1062, // another program has put a job with the same unique id at this moment
+  ...readOnlyErrors
+])
 const passingErrors: ReadonlySet<number> = new Set([
-  1040, // too many connections
+  1040, 1203, 1226, // too many connections, in all or of this user
   1053, 1927, 4031, // the server stops, or ends this connection
-  1062, // somebody else has put a job with the same unique id at this moment
-  1290, 1792, 1836 // it takes no writes, as after a change of the primary
+  ...refusals
 ])
 /** The disk, and the space that tables may take. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114])
 
-export class MySQLDatabase {
-  readonly #options: DatabaseOptions
-  /** Of all connections that the server has not closed yet. */
-  readonly #sockets = new Set<Socket>()
-  #pool: ReturnType<Pool['promise']> | undefined
+type Work<T> = (session: Session, onCommit: () => void) => Promise<T>
 
-  constructor (options: DatabaseOptions) {
+/** Each call in flight has a connection of its own, so the caller limits their number. */
+export class MySQLDatabase {
+  readonly #options: ConnectionOptions
+  readonly #busy = new Set<MySQLConnection>()
+  readonly #idle: MySQLConnection[] = []
+  /** Undefined while the database is closed. */
+  #mysql2: MySQL2 | undefined
+
+  constructor (options: ConnectionOptions) {
     this.#options = options
   }
 
   /** @throws RingMQError  it cannot be reached now, or is too old */
   async open (): Promise<void> {
-    const { url, connectionLimit, ssl } = this.#options
-    const { createPool } = await loadPackage()
-    const pool = createPool({
-      uri: url,
-      connectionLimit,
-      maxIdle: Math.max(1, connectionLimit - 1), // Below the limit, or idleTimeout has no effect.
-      idleTimeout: idleMsMax,
-      connectTimeout: answerMsMax,
-      flags: ['FOUND_ROWS'],
-      ...ssl === undefined ? {} : { ssl }
-    })
-    pool.on('connection', connection => {
-      const { stream } = connection
-      this.#sockets.add(stream)
-      stream.once('close', () => this.#sockets.delete(stream))
-      for (const sql of settings) connection.query(sql, error => { if (error !== null) connection.destroy() })
-    })
-    this.#pool = pool.promise()
+    this.#mysql2 = await loadMySQL2()
     try {
       const [row] = await this.#ask(async session => await session.rows('SELECT VERSION() AS version'), 0)
       const version = String(row!['version'])
@@ -121,10 +59,9 @@ export class MySQLDatabase {
   }
 
   async close (): Promise<void> {
-    await this.#pool?.end()
-    this.#pool = undefined
-    // A server that hangs does not close its side, and must not keep this process alive.
-    for (const socket of this.#sockets) socket.unref()
+    this.#mysql2 = undefined
+    for (const connection of this.#idle.splice(0)) connection.end()
+    for (const connection of this.#busy) connection.destroy(closedError())
   }
 
   async rows (sql: string, values: readonly Value[] = []): Promise<Row[]> {
@@ -139,6 +76,11 @@ export class MySQLDatabase {
     })
   }
 
+  /** The same with a single attempt. */
+  async runOnce (sql: string): Promise<Result> {
+    return await this.#ask(async session => await session.run(sql), 0)
+  }
+
   /** Commits what the work does, or does it again from the beginning: it must have no other effects. */
   async transact<T> (work: (session: Session) => Promise<T>): Promise<T> {
     return await this.#ask(async (session, onCommit) => {
@@ -151,61 +93,62 @@ export class MySQLDatabase {
   }
 
   /** @param work  calls `onCommit` before it sends what cannot be taken back */
-  async #ask<T> (work: (session: Session, onCommit: () => void) => Promise<T>, msMax = answerMsMax): Promise<T> {
-    const end = systemClock.monotonicMs() + msMax
-    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
-      let isCommitting = false
+  async #ask<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
+    let isUndone = true
+    return await retrying(retryMs, async inTime => {
+      isUndone = true
       try {
-        return await this.#try(async session => await work(session, () => { isCommitting = true }))
+        return await this.#try(async session => await work(session, () => { isUndone = false }), inTime)
       } catch (error) {
-        const isUndone = !isCommitting || isDeadlock((error as { errno?: number }).errno)
-        if (!isUndone || !isPassing(error) || systemClock.monotonicMs() + pauseMs > end) throw failure(error)
+        isUndone ||= refusals.has(errnoOf(error))
+        throw failure(error)
       }
-      await sleep(pauseMs)
-    }
+    }, error => isUndone && isRetriable(error))
   }
 
   /** A connection is not used again after an error: the server ends whatever had begun on it. */
-  async #try<T> (work: (session: Session) => Promise<T>): Promise<T> {
-    const connection = await this.#pool!.getConnection()
+  async #try<T> (work: (session: Session) => Promise<T>, inTime: InTime): Promise<T> {
+    if (this.#mysql2 === undefined) throw closedError()
+    const idle = this.#takeIdle()
+    const connection = idle ?? new MySQLConnection(this.#mysql2, this.#options)
+    this.#busy.add(connection)
     try {
-      const result = await work(sessionOf(connection))
-      connection.release()
+      if (idle === undefined) await inTime(connection.prepare())
+      const result = await work(connection)
+      this.#idle.push(connection)
       return result
     } catch (error) {
-      connection.destroy()
+      // The idle connections lead to the same server, which is gone, silent, or no longer the primary.
+      if (!connection.isOpen || readOnlyErrors.has(errnoOf(error))) for (const other of this.#idle.splice(0)) other.end()
+      connection.destroy(error as Error)
       throw error
+    } finally {
+      this.#busy.delete(connection)
     }
   }
-}
 
-function sessionOf (connection: Connection): Session {
-  const timeout = answerMsMax
-  return {
-    rows: async (sql, values = []) => (await connection.query({ sql, values, timeout }))[0] as Row[],
-    run: async (sql, values = []) => (await connection.query({ sql, values, timeout }))[0] as Result,
-    runLarge: async (sql, values) => (await connection.execute({ sql, values, timeout }))[0] as Result
+  #takeIdle (): MySQLConnection | undefined {
+    for (let connection; (connection = this.#idle.pop()) !== undefined; connection.end()) {
+      if (connection.isOpen && systemClock.monotonicMs() - connection.usedMs < idleMsMax) return connection
+    }
+    return undefined
   }
 }
 
+const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connections to the database were closed')
+
 /** Errors of the server have a number above 0, those of the connection a code only. */
+const errnoOf = (error: unknown): number => (error as { errno?: number }).errno ?? 0
+
 function isPassing (error: unknown): boolean {
-  const { errno = 0, code, fatal } = error as { errno?: number, code?: string, fatal?: boolean }
-  return errno > 0 ? isDeadlock(errno) || passingErrors.has(errno) : code !== undefined || fatal === true
+  const { code, fatal } = error as { code?: string, fatal?: boolean }
+  if (errnoOf(error) > 0) return passingErrors.has(errnoOf(error))
+  const isMisconfigured = isCertificateProblem(error) || /^(HANDSHAKE_NO_SSL_SUPPORT|AUTH_SWITCH_PLUGIN_ERROR)$/.test(code ?? '')
+  return !isMisconfigured && (code !== undefined || fatal === true)
 }
 
 function failure (error: unknown): RingMQError {
   if (error instanceof RingMQError) return error
-  const { errno = 0, code, message } = error as { errno?: number, code?: string, message: string }
-  const [kind, canRetry] = fullErrors.has(errno) ? ['QUEUE_FULL', true] as const : isPassing(error) ? ['UNAVAILABLE', true] as const : ['STORAGE_FAILED', false] as const
-  // The message of a refused connection is empty if the host has several addresses.
-  return new RingMQError(kind, `the database: ${message === '' ? code : message}`, { canRetry, cause: error })
-}
-
-async function loadPackage (): Promise<MySQL2> {
-  try {
-    return await import('mysql2' as string) as MySQL2
-  } catch (error) {
-    throw new RingMQError('STORAGE_FAILED', 'MySQLStorage needs the package mysql2: npm install mysql2', { cause: error })
-  }
+  const code = fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isPassing(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
+  return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry: code !== 'STORAGE_FAILED', cause: error })
 }

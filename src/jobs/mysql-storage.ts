@@ -4,11 +4,15 @@
  * `sort_key` is what a job is sorted by in its state: the priority of ready jobs, the deadline of delayed and reserved ones, 0 for buried ones. So one
  * index gives claims, sweeps and peeks their order. A claim needs it: a locking read that sorts by itself locks all ready jobs, and others find none.
  */
+import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
-import { checkedCount, checkOptions } from './arguments.ts'
+import { checkedCount, checkedTimeout, checkOptions } from './arguments.ts'
 import { CallRounds } from './call-rounds.ts'
-import { answerMsMax, MySQLDatabase, type Row, type Session, type Value } from './mysql-database.ts'
-import { type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
+import { parsedUrl } from './connection-problems.ts'
+import type { Row, Session, Value } from './mysql-connection.ts'
+import { MySQLDatabase } from './mysql-database.ts'
+import { MySQLTables, now } from './mysql-tables.ts'
+import { isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
 
 /** Options of `new MySQLStorage()`. */
 export interface MySQLStorageOptions {
@@ -20,12 +24,11 @@ export interface MySQLStorageOptions {
   readonly connectionLimit?: number | undefined
   /** TLS, as the option `ssl` of mysql2 takes it, such as `{ ca }`. */
   readonly ssl?: object | undefined
+  /** How long a call waits for a response, and tries again, before it fails with `UNAVAILABLE`; `'10s'` by default. */
+  readonly timeout?: Duration | undefined
 }
 
 const usualConnections = 10
-const version = 1
-/** The database's clock, in milliseconds since 1970, whatever the time zone is. */
-const now = "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
 const isTimed = "state IN ('delayed', 'reserved')"
 /** Other workers may take the jobs of several topics between the look at them and the claim. */
 const claimTriesMax = 5
@@ -34,49 +37,54 @@ const clockStepMs = 10_000
 const clampJobsMax = 10_000
 /** Of jobs that share a statement, in which each byte takes two characters. */
 const statementBytesMax = 2 ** 20
-/** What a job takes besides its body. */
+/** What a job takes besides its body and its topic. */
 const rowBytes = 300
 /** By default MariaDB takes no value of 16 MiB together with anything else. */
 const bodyPartBytesMax = 8 * 2 ** 20
+/** Every server takes a packet with a body of this size. */
+const smallBodyBytesMax = 64 * 2 ** 10
+/** What the packet of a large body holds besides it. */
+const packetOverheadBytes = 2048
 /** How many of them share a transaction. */
 const putCallsMax = 10_000
 
-/** Puts that share a statement. */
-interface Batch {
-  readonly jobs: NewJob[]
-  readonly ids: Promise<number[]>
+/** A call of `put` that shares its transaction with others. */
+interface Put {
+  readonly jobs: readonly NewJob[]
+  readonly resolve: (ids: number[]) => void
+  readonly reject: (error: unknown) => void
 }
 
 /** Jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. */
 export class MySQLStorage implements JobStorage {
   readonly isShared = true
   readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
   readonly #jobs: string
   readonly #about: string
   readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'alone'>
-  #batch: Batch | undefined
-  /** The table has a column for unique ids. */
-  #uniqueIds: Promise<void> | undefined
+  readonly #puts: Put[] = []
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MySQLStorageOptions) {
-    checkOptions(options, ['url', 'prefix', 'connectionLimit', 'ssl'])
+    checkOptions(options, ['url', 'prefix', 'connectionLimit', 'ssl', 'timeout'])
     const { url, prefix = 'ringmq', connectionLimit = usualConnections, ssl } = options ?? {}
-    if (typeof url !== 'string' || !/^mysql:\/\/[^/]+\/./.test(url) || !URL.canParse(url)) throw invalidArgument('url', url, "an address with a database, such as 'mysql://user:password@127.0.0.1:3306/jobs'")
+    if (typeof url !== 'string' || !/^mysql:\/\/[^/]+\/./.test(url) || parsedUrl(url) === undefined) throw invalidArgument('url', url, "an address with a database, such as 'mysql://user:password@127.0.0.1:3306/jobs'")
     if (typeof prefix !== 'string' || !/^\w{1,50}$/.test(prefix)) throw invalidArgument('prefix', prefix, '1 to 50 letters, digits and _')
     if (ssl !== undefined && (typeof ssl !== 'object' || ssl === null)) throw invalidArgument('ssl', ssl, 'an object, such as { ca }')
     checkedCount('connectionLimit', connectionLimit, 1000)
-    this.#database = new MySQLDatabase({ url, connectionLimit, ssl })
-    this.#jobs = `\`${prefix}_jobs\``
-    this.#about = `\`${prefix}_about\``
-    this.#rounds = new CallRounds({ put: putCallsMax, change: connectionLimit, read: connectionLimit, alone: 1 }, answerMsMax)
+    const timeoutMs = checkedTimeout(options.timeout)
+    this.#database = new MySQLDatabase({ url, ssl, timeoutMs })
+    this.#tables = new MySQLTables(this.#database, prefix)
+    this.#jobs = this.#tables.jobs
+    this.#about = this.#tables.about
+    this.#rounds = new CallRounds({ put: putCallsMax, change: connectionLimit, read: connectionLimit, alone: 1 }, timeoutMs)
   }
 
   async open (): Promise<void> {
     await this.#database.open()
     try {
-      const found = await this.#version() ?? await this.#createTables()
-      if (found > version) throw new RingMQError('STORAGE_FAILED', `the tables ${this.#jobs} and ${this.#about} were made by a newer version of this library`)
+      await this.#tables.prepare()
     } catch (error) {
       await this.close()
       throw error
@@ -88,14 +96,13 @@ export class MySQLStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    if (jobs.some(isUnique)) await this.#takeUniqueIds()
-    return await this.#rounds.run('put', async () => {
+    if (!this.#tables.has('unique_id') && jobs.some(isUnique)) {
+      await this.#rounds.run('alone', async () => await this.#tables.add('unique_id'))
+    }
+    return await this.#rounds.run('put', async () => await new Promise((resolve, reject) => {
       // The round begins all its puts before the statement is made.
-      const batch = this.#batch ??= this.#beginBatch()
-      const first = batch.jobs.length
-      batch.jobs.push(...jobs)
-      return (await batch.ids).slice(first, first + jobs.length)
-    })
+      if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(async () => await this.#putAll(this.#puts.splice(0)))
+    }))
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -119,10 +126,11 @@ export class MySQLStorage implements JobStorage {
       const [state, key, ...keys] = outcome.to === 'buried' ? ['buried', '0'] : delayMs > 0 ? ['delayed', `${now} + ?`, delayMs] : ['ready', 'COALESCE(?, priority)', priority]
       // MySQL sets one column after the other: those that depend on the old state come before it.
       const { affectedRows } = await this.#database.run(`
-        UPDATE ${this.#jobs} SET attempts = IF(state = 'buried', 0, attempts), state = '${state}', sort_key = ${key},
+        UPDATE ${this.#jobs} SET ${this.#setCrashes("IF(state = 'buried', 0, crashes)")}
+          attempts = IF(state = 'buried', 0, attempts - ?), state = '${state}', sort_key = ${key},
           priority = COALESCE(?, priority), wait_ms = ?, token = NULL
         WHERE id = ? AND ${isHeld}
-      `, [...keys, priority, delayMs, ...holder])
+      `, [Number(isPostponed(token, outcome)), ...keys, priority, delayMs, ...holder])
       return affectedRows === 1
     }, id)
   }
@@ -172,80 +180,37 @@ export class MySQLStorage implements JobStorage {
     return counts
   }
 
-  /** @returns undefined: there are no tables, or somebody has only begun to create them */
-  async #version (): Promise<number | undefined> {
+  /** An assignment for the beginning of a `SET`; none while the table lacks the column. */
+  #setCrashes (value: string): string {
+    return this.#tables.has('crashes') ? `crashes = ${value},` : ''
+  }
+
+  /** Stores puts in one transaction. If that is refused for good, it halves them until the put at fault is alone. */
+  async #putAll (puts: readonly Put[]): Promise<void> {
     try {
-      const [row] = await this.#database.rows(`SELECT version FROM ${this.#about}`)
-      return row === undefined ? undefined : Number(row['version'])
+      const ids = await this.#insert(puts.flatMap(({ jobs }) => jobs))
+      let given = 0
+      for (const { jobs, resolve } of puts) resolve(ids.slice(given, given += jobs.length))
     } catch (error) {
-      if (errorOf(error) === 'ER_NO_SUCH_TABLE') return undefined
-      throw error
+      if (puts.length > 1 && (error as RingMQError).code === 'STORAGE_FAILED') {
+        await this.#putAll(puts.slice(0, puts.length >> 1))
+        await this.#putAll(puts.slice(puts.length >> 1))
+      } else {
+        for (const { reject } of puts) reject(error)
+      }
     }
-  }
-
-  /** Other programs may do the same now. The row with the version comes last: whoever finds it finds everything. */
-  async #createTables (): Promise<number> {
-    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.#jobs} (
-      id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-      topic VARBINARY(600) NOT NULL, -- 200 characters of UTF-16
-      state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL,
-      sort_key BIGINT NOT NULL,
-      priority INT UNSIGNED NOT NULL,
-      attempts INT UNSIGNED NOT NULL DEFAULT 0,
-      ttr_ms BIGINT NOT NULL,
-      wait_ms BIGINT NOT NULL, -- how long the present delay or reservation is in all
-      token VARBINARY(200),
-      body LONGBLOB NOT NULL,
-      body_rest LONGBLOB,
-      KEY in_order (topic, state, sort_key, id)
-    ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`)
-    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.#about} (
-      id INT NOT NULL PRIMARY KEY,
-      version INT NOT NULL,
-      clock_ms BIGINT NOT NULL -- the time when somebody last looked
-    ) ENGINE = InnoDB`)
-    await this.#database.run(`INSERT IGNORE INTO ${this.#about} VALUES (1, ${version}, ${now})`)
-    return (await this.#version())!
-  }
-
-  /**
-   * Adds their column to the table before the first one is put. Other programs may do the same now, and earlier versions of this library do not mind:
-   * they can use the table beside this one.
-   */
-  async #takeUniqueIds (): Promise<void> {
-    this.#uniqueIds ??= this.#addUniqueIds().catch(error => {
-      this.#uniqueIds = undefined
-      throw error
-    })
-    await this.#uniqueIds
-  }
-
-  async #addUniqueIds (): Promise<void> {
-    const columns = await this.#database.rows(`SHOW INDEX FROM ${this.#jobs} WHERE Key_name = 'by_unique_id'`)
-    if (columns.length > 0) return
-    try {
-      await this.#database.run(`ALTER TABLE ${this.#jobs} ADD COLUMN unique_id VARBINARY(255), ADD UNIQUE KEY by_unique_id (topic, unique_id)`)
-    } catch (error) {
-      if (errorOf(error) !== 'ER_DUP_FIELDNAME') throw error
-    }
-  }
-
-  #beginBatch (): Batch {
-    const jobs: NewJob[] = []
-    const ids = Promise.resolve().then(async () => {
-      this.#batch = undefined
-      return await this.#insert(jobs)
-    })
-    return { jobs, ids }
   }
 
   async #insert (jobs: readonly NewJob[]): Promise<number[]> {
-    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= statementBytesMax) return [(await this.#database.run(...this.#insertion(jobs))).insertId]
+    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) return [(await this.#database.run(...this.#insertion(jobs))).insertId]
     return await this.#database.transact(async session => {
       // The ids of one statement have this distance, which is above 1 where several servers take writes.
-      const [row] = await session.rows('SELECT @@auto_increment_increment AS step')
+      const [row] = await session.rows('SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet')
+      const packetBytesMax = Number(row!['packet'])
+      checkBodies(jobs, packetBytesMax)
+      const bytesMax = Math.min(statementBytesMax, packetBytesMax / 4)
       const ids: number[] = []
-      for (const group of statementsOf(jobs)) {
+      for (const group of statementsOf(jobs, bytesMax)) {
         const [{ topic, body, uniqueId }] = group as [NewJob]
         if (uniqueId !== undefined) {
           const [known] = await session.rows(`SELECT id FROM ${this.#jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`, [Buffer.from(topic), Buffer.from(uniqueId)])
@@ -254,7 +219,7 @@ export class MySQLStorage implements JobStorage {
             continue
           }
         }
-        const { insertId } = await (body.length > statementBytesMax ? session.runLarge(...this.#insertion(group)) : session.run(...this.#insertion(group)))
+        const { insertId } = await (body.length > bytesMax ? session.runLarge(...this.#insertion(group)) : session.run(...this.#insertion(group)))
         if (body.length > bodyPartBytesMax) await session.runLarge(`UPDATE ${this.#jobs} SET body_rest = ? WHERE id = ?`, [body.subarray(bodyPartBytesMax), insertId])
         for (const index of group.keys()) ids.push(insertId + index * Number(row!['step']))
       }
@@ -292,8 +257,10 @@ export class MySQLStorage implements JobStorage {
     // The index only says where to look: what counts is the row, which is locked from here on.
     const rows = await session.rows(`SELECT * FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state = 'ready' FOR UPDATE`, [ids])
     if (rows.length === 0) return []
+    // Older versions kick a job without resetting its crashes.
     await session.run(`
-      UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ? WHERE id IN (?)
+      UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms,
+        ${this.#setCrashes('LEAST(crashes, attempts)')} attempts = attempts + 1, token = ? WHERE id IN (?)
     `, [Buffer.from(token), rows.map(row => Number(row['id']))])
     // Sorted here: MySQL would need sort memory for the bodies.
     return rows.map(stored).map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) => a.priority - b.priority || a.id - b.id)
@@ -328,7 +295,8 @@ export class MySQLStorage implements JobStorage {
       `, [topics])
       if (rows.length === 0) return
       await session.run(`
-        UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue}
+        UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET ${this.#setCrashes("crashes + (state = 'reserved')")}
+          state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue}
       `, [rows.map(row => Number(row['id']))])
     })
   }
@@ -351,23 +319,28 @@ function stored (row: Row): StoredJob {
     body: rest === null ? body : Buffer.concat([body, rest]),
     priority: Number(row['priority']),
     ttrMs: Number(row['ttr_ms']),
-    attempts: Number(row['attempts'])
+    attempts: Number(row['attempts']),
+    crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts']))
   }
 }
 
 const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
 
-/** The database's name for what went wrong. */
-const errorOf = (error: unknown): string | undefined => ((error as Error).cause as { code?: string } | undefined)?.code
+/** The server would close the connection in the middle of a packet that is too large, which looks like an outage. */
+function checkBodies (jobs: readonly NewJob[], packetBytesMax: number): void {
+  const job = jobs.find(({ body }) => Math.min(body.length, bodyPartBytesMax) + packetOverheadBytes > packetBytesMax)
+  if (job === undefined) return
+  throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for the database: its max_allowed_packet is ${packetBytesMax}`)
+}
 
 /** Jobs that go into one statement each time. A large body is alone, and a job with a unique id. */
-function statementsOf (jobs: readonly NewJob[]): NewJob[][] {
+function statementsOf (jobs: readonly NewJob[], bytesMax: number): NewJob[][] {
   const groups: NewJob[][] = []
   let bytes = Infinity
   for (const job of jobs) {
-    const jobBytes = isUnique(job) ? Infinity : rowBytes + job.body.length
+    const jobBytes = isUnique(job) ? Infinity : rowBytes + Buffer.byteLength(job.topic) + job.body.length
     bytes += jobBytes
-    if (bytes > statementBytesMax) {
+    if (bytes > bytesMax) {
       groups.push([])
       bytes = jobBytes
     }

@@ -1,7 +1,10 @@
 /** Jobs in Redis, for programs on any machine. Each change is one script (`redis-scripts.ts`), so that no two workers can get the same job. */
+import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
-import { checkOptions } from './arguments.ts'
-import { keyNames, scripts } from './redis-scripts.ts'
+import { checkedTimeout, checkOptions } from './arguments.ts'
+import { parsedUrl } from './connection-problems.ts'
+import { type Commands, RedisConnection, type RedisConnectionOptions } from './redis-connection.ts'
+import { keyNames, type scripts } from './redis-scripts.ts'
 import {
   isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
   type StoredJob
@@ -15,39 +18,12 @@ export interface RedisStorageOptions {
   readonly prefix?: string | undefined
   /** The URL is that of one node of a Redis Cluster. */
   readonly isCluster?: boolean | undefined
+  /** How long a request waits for a connection and a response before it fails with `UNAVAILABLE`; `'10s'` by default. */
+  readonly timeout?: Duration | undefined
 }
 
-/** What is used of ioredis, which users install themselves: its types must not be needed to use the others. */
-interface Client {
-  connect (): Promise<void>
-  disconnect (): void
-  on (event: 'error', listener: (error: Error) => void): void
-  defineCommand (name: string, definition: { readonly lua: string, readonly numberOfKeys: number }): void
-  info (section: string): Promise<string>
-  incrby (key: string, count: number): Promise<number>
-  sadd (key: string, ...members: readonly string[]): Promise<number>
-  srem (key: string, member: string): Promise<number>
-  smembers (key: string): Promise<string[]>
-  zcard (key: string): Promise<number>
-  zrange (key: string, first: number, last: number, ...more: readonly 'WITHSCORES'[]): Promise<string[]>
-  hexists (key: string, field: string): Promise<number>
-}
-interface IORedis {
-  readonly Redis: new (url: string, options: object) => Client
-  readonly Cluster: new (urls: readonly string[], options: object) => Client
-}
 type Argument = string | number | Buffer
 
-/** A connection that is lost is made again for so long; then the calls that wait fail. */
-const answerMsMax = 10_000
-const connectionOptions = {
-  lazyConnect: true,
-  commandTimeout: answerMsMax,
-  connectTimeout: answerMsMax,
-  // A call that was sent may have had its effect. Sent again, it would put a job twice, or find that a job is deleted already. In a cluster,
-  // `retryDelayOnFailover` sends it again, too.
-  autoResendUnfulfilledCommands: false
-} as const
 /** Others may take the jobs of several topics between the look at them and the claim. */
 const claimTriesMax = 5
 const versionMin = 7
@@ -56,47 +32,40 @@ const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 /** Jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. */
 export class RedisStorage implements JobStorage {
   readonly isShared = true
-  readonly #url: string
+  readonly #options: RedisConnectionOptions
   readonly #prefix: string
-  readonly #isCluster: boolean
-  #client: Client | undefined
-  #problem: Error | undefined
+  #connection: RedisConnection | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: RedisStorageOptions) {
-    checkOptions(options, ['url', 'prefix', 'isCluster'])
+    checkOptions(options, ['url', 'prefix', 'isCluster', 'timeout'])
     const { url, prefix = 'ringmq', isCluster = false } = options ?? {}
-    if (typeof url !== 'string' || !/^rediss?:\/\/./.test(url)) throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379'")
+    const database = parsedUrl(url)?.pathname
+    if (database === undefined || !/^rediss?:\/\/./.test(url)) throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379'")
+    if (!(isCluster ? /^\/?0?\/?$/ : /^\/?\d*\/?$/).test(database)) {
+      throw invalidArgument('url', url, isCluster ? 'no database, as a cluster has only database 0' : 'a number as the database')
+    }
     if (typeof prefix !== 'string' || prefix === '') throw invalidArgument('prefix', prefix, 'a text')
-    this.#url = url
+    this.#options = { url, isCluster, timeoutMs: checkedTimeout(options.timeout) }
     this.#prefix = prefix
-    this.#isCluster = isCluster
   }
 
   async open (): Promise<void> {
-    const { Redis, Cluster } = await loadPackage()
-    const client = this.#client = this.#isCluster
-      ? new Cluster([this.#url], { lazyConnect: true, retryDelayOnFailover: 0, slotsRefreshTimeout: answerMsMax, redisOptions: connectionOptions })
-      : new Redis(this.#url, connectionOptions)
-    // Calls that fail say only that there is no connection.
-    client.on('error', error => { this.#problem = error })
-    for (const [name, lua] of Object.entries(scripts)) client.defineCommand(name, { lua, numberOfKeys: keyNames.length })
+    this.#connection = await RedisConnection.open(this.#options)
     try {
-      await client.connect()
-      const info = await client.info('server') + await client.info('memory')
+      const info = await this.#ask(async client => await client.info('server')) + await this.#ask(async client => await client.info('memory'))
       const version = /^redis_version:(\S+)/m.exec(info)?.[1] ?? ''
       if (Number.parseInt(version) < versionMin) throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
       const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1]
       if (policy !== 'noeviction') throw new RingMQError('STORAGE_FAILED', `Redis may delete jobs when its memory is full: set maxmemory-policy to noeviction (it is ${policy})`)
     } catch (error) {
       await this.close()
-      throw this.#failure(error)
+      throw error
     }
   }
 
   async close (): Promise<void> {
-    this.#client?.disconnect()
-    this.#client = undefined
+    this.#connection?.close()
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
@@ -177,10 +146,9 @@ export class RedisStorage implements JobStorage {
 
   /** Takes an empty topic out of the list. Somebody may put a job there just now, so it looks again afterwards. */
   async #forget (topic: string): Promise<void> {
-    await this.#ask(async client => {
-      await client.srem(this.#topicsKey, topic)
-      if (Object.values(await this.#countsOf(topic)).some(count => count > 0)) await client.sadd(this.#topicsKey, topic)
-    })
+    await this.#ask(async client => await client.srem(this.#topicsKey, topic))
+    if (Object.values(await this.#countsOf(topic)).every(count => count === 0)) return
+    await this.#ask(async client => await client.sadd(this.#topicsKey, topic))
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
@@ -208,30 +176,8 @@ export class RedisStorage implements JobStorage {
     return await this.#ask(async client => await (client as unknown as Record<string, (...words: readonly Argument[]) => Promise<unknown>>)[`${name}Buffer`]!(...keys, ...words))
   }
 
-  async #ask<T> (ask: (client: Client) => Promise<T>): Promise<T> {
-    try {
-      return await ask(this.#client!)
-    } catch (error) {
-      throw this.#failure(error)
-    }
-  }
-
-  /** Redis begins its errors with a word for their kind. All others come from the connection. */
-  #failure (error: unknown): RingMQError {
-    if (error instanceof RingMQError) return error
-    const { name, message } = error as Error
-    if (/^OOM /.test(message)) return new RingMQError('QUEUE_FULL', `Redis has no more memory: ${message}`, { canRetry: true, cause: error })
-    if (name !== 'ReplyError') return new RingMQError('UNAVAILABLE', `Redis: ${message}${this.#problem === undefined ? '' : ` (${this.#problem.message})`}`, { canRetry: true, cause: error })
-    const canRetry = /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY) /.test(message)
-    return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `Redis: ${message}`, { canRetry, cause: error })
-  }
-}
-
-async function loadPackage (): Promise<IORedis> {
-  try {
-    return await import('ioredis' as string) as IORedis
-  } catch (error) {
-    throw new RingMQError('STORAGE_FAILED', 'RedisStorage needs the package ioredis: npm install ioredis', { cause: error })
+  async #ask<T> (command: (client: Commands) => Promise<T>): Promise<T> {
+    return await this.#connection!.run(command)
   }
 }
 

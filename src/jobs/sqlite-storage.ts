@@ -7,6 +7,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
+import { expandHome, homeWarning } from '../base/home-path.ts'
 import { cryptoChance } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
@@ -73,7 +74,9 @@ export class SQLiteStorage implements JobStorage {
     const { path, flush = 'always', bytesMax = usualBytesMax, clock = systemClock } = options ?? {}
     if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
-    this.#path = path
+    const warning = homeWarning(path)
+    if (warning !== undefined) process.emitWarning(warning, 'RingMQWarning')
+    this.#path = expandHome(path)
     this.#flush = flush
     this.#bytesMax = checkedBytes(bytesMax)
     this.#timeoutMs = checkedTimeout(options.timeout)

@@ -4,6 +4,7 @@ import { cryptoChance } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
 import { guarded } from '../client/callbacks.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
+import { EventLoopTurns } from '../client/event-loop-turns.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
 import { sleep } from '../client/timers.ts'
 import { checkedCount, checkedDuration, checkedTopic, checkOptions, type PutOptions } from './arguments.ts'
@@ -13,7 +14,6 @@ import { accessTo, JobQueue, type QueueAccess, type StopOptions } from './job-qu
 import { Reservation } from './reservation.ts'
 import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
 import type { Outcome } from './storage.ts'
-import { isTurnOver, nextTurn } from './turns.ts'
 
 /** Turns values into the bodies of jobs, and back. */
 export interface Serializer<T> {
@@ -101,6 +101,7 @@ export class Task<T> {
   /** Also aborted when a suspect must run alone. */
   #reserving = AbortSignal.abort()
   readonly #reservations = new Set<Reservation>()
+  readonly #turns = new EventLoopTurns()
   #workers: Promise<void> | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -229,7 +230,7 @@ export class Task<T> {
   }
 
   async #run (reservation: Reservation): Promise<void> {
-    while (isTurnOver()) await nextTurn()
+    while (this.#turns.isDue()) await this.#turns.next()
     const isTooLate = this.#stopping.aborted || reservation.signal.aborted
     await reservation.finish(isTooLate ? givenBack : await this.#handle(reservation))
   }

@@ -14,11 +14,11 @@
  */
 import { cryptoChance, uuidHex } from '../base/prng.ts'
 import { RingMQError } from '../client/error.ts'
+import { EventLoopTurns } from '../client/event-loop-turns.ts'
 import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
 import { reactMsMax } from './stopping.ts'
 import type { JobStorage } from './storage.ts'
-import { isTurnOver, nextTurn } from './turns.ts'
 
 interface Worker {
   readonly topics: readonly string[]
@@ -59,6 +59,7 @@ export class WaitingWorkers {
   /** Gets each reserved job whose worker has left. */
   readonly #giveBack: (job: Job) => void
   readonly #lines = new Map<string, Line>()
+  readonly #turns = new EventLoopTurns()
   #count = 0
   readonly #life = uuidHex(cryptoChance)
   #claims = 0
@@ -149,8 +150,9 @@ export class WaitingWorkers {
     line.cancelTimer?.()
     let waitMs = Infinity
     while (line.workers.size > 0 && (line.mustAskAgain || waitMs === 0)) {
-      if (isTurnOver()) {
-        await nextTurn()
+      // A storage in memory responds without I/O, so a backlog would keep the event loop from turning.
+      if (this.#turns.isDue()) {
+        await this.#turns.next()
         continue
       }
       line.mustAskAgain = false

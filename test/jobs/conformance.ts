@@ -38,7 +38,7 @@ export function conformance (t: Test, start: (t: Test) => Promise<Subject>, mode
   check('a job is put, claimed and deleted', async (t, storage) => {
     t.strictSame(await storage.put([newJob('a', { body: Buffer.from([0, 255, 10]), priority: 7, ttrMs: 5000 })]), [1])
     t.strictSame(await claim(storage, ['b']), [], 'another topic has none')
-    const claimed = (await claim(storage, ['a'])).map(job => ({ crashes: 0, ...job }))
+    const claimed = await claim(storage, ['a'])
     t.strictSame(claimed, [{ id: 1, topic: 'a', body: Buffer.from([0, 255, 10]), priority: 7, ttrMs: 5000, attempts: 1, crashes: 0 }])
     t.strictSame(await claim(storage, ['a'], 1, 'other'), [], 'it is reserved')
     t.equal(await storage.finish({ id: 1, topic: 'a' }, 'token', { to: 'deleted' }), true)
@@ -147,6 +147,27 @@ export function conformance (t: Test, start: (t: Test) => Promise<Subject>, mode
     t.match(await storage.first('a', 'buried', 5), [{ id: 1, state: 'buried', priority: 3, remainingMs: 0, attempts: 1 }])
     t.equal(await storage.finish(job!, undefined, again), true)
     t.match(await claim(storage, ['a'], 1, 'next'), [{ id: 1, priority: 3, attempts: 1 }])
+  })
+
+  check('postponing gives the attempt back, an expired TTR counts as a crash, and a kick resets both', async (t, storage, subject) => {
+    const next = async (token: string): Promise<unknown> => (await claim(storage, ['a'], 1, token)).map(job => [job.attempts, job.crashes])
+    const job = { id: (await storage.put([newJob('a')]))[0]!, topic: 'a' }
+    t.strictSame(await next('first'), [[1, 0]])
+    t.equal(await storage.finish(job, 'first', { to: 'ready', delayMs: 5000, postpone: true }), true)
+    t.equal(await storage.finish(job, 'first', { to: 'ready', delayMs: 5000, postpone: true }), false, 'only once')
+    t.match(await storage.find(job.id), { state: 'delayed', attempts: 0, crashes: 0 })
+    await subject.advance(5001)
+    t.strictSame(await next('dead'), [[1, 0]], 'the end of a delay is no crash')
+    await subject.advance(60_001)
+    t.strictSame(await next('failing'), [[2, 1]])
+    await storage.finish(job, 'failing', { to: 'ready', delayMs: 5000 })
+    await storage.finish(job, undefined, { to: 'ready', delayMs: 0, postpone: true })
+    t.strictSame(await next('postponing'), [[3, 1]], 'a job that is not reserved has no attempt to give back')
+    await storage.finish(job, 'postponing', { to: 'ready', delayMs: 0, postpone: true })
+    t.strictSame(await next('burying'), [[3, 1]])
+    await storage.finish(job, 'burying', { to: 'buried' })
+    await storage.finish(job, undefined, again)
+    t.strictSame(await next('last'), [[1, 0]])
   })
 
   check('a job that nobody has can be moved and deleted without a token, a reserved one cannot', async (t, storage) => {

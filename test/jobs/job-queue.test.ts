@@ -164,6 +164,51 @@ t.test('a stop does not wait for ever for a worker that never finishes', async (
   await queue.stop({ timeout: 1 })
 })
 
+t.test('a stop finishes the calls that were made before it, also those with several steps', async t => {
+  const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), flush: 'os' })
+  const queue = await new JobQueue({ storage }).start()
+  await queue.putBatch([{ topic: 'a', body: '1' }, { topic: 'a', body: '2', delay: '1h' }])
+  const calls = Promise.all([queue.delete(1), queue.kick(2), queue.put('a', '3')])
+  await queue.stop()
+  await calls
+  await using next = await new JobQueue({ storage }).start()
+  t.strictSame(await next.stats('a'), { delayed: 0, ready: 2, reserved: 0, buried: 0 })
+})
+
+t.test('a stop while the storage opens closes it', async t => {
+  const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db') })
+  const queue = new JobQueue({ storage })
+  await Promise.all([queue.start(), queue.stop()])
+  await t.rejects(storage.counts(), { code: 'CLOSED' })
+})
+
+t.test('the default timeout of a second stop does not shorten the first', async t => {
+  const queue = await start()
+  await queue.put('a', 'x', { ttr: '1h' })
+  const job = await queue.reserve('a')
+  const timers = t.capture(globalThis, 'setTimeout', setTimeout)
+  const stops = [queue.stop({ timeout: '1m' }), queue.stop()]
+  t.strictSame(timers().map(({ args }) => args[1]), [60_000])
+  await queue.delete(job!)
+  await Promise.all(stops)
+})
+
+t.test('a release by hand counts as an attempt unless it postpones', async t => {
+  await using queue = await start()
+  await queue.put('a', 'x')
+  await queue.release((await queue.reserve('a'))!)
+  await queue.release((await queue.reserve('a'))!, { postpone: true })
+  t.match(await queue.peek(1), { state: 'ready', attempts: 1 })
+})
+
+t.test('a worker with a backlog in memory lets timers run', async t => {
+  await using queue = await start()
+  await queue.put('a', 'x')
+  const fired = AbortSignal.timeout(1)
+  for (let left = 1_000_000; left > 0 && !fired.aborted; left--) await queue.release((await queue.reserve('a'))!)
+  t.equal(fired.aborted, true)
+})
+
 t.test('a storage has one queue at a time', async t => {
   const storage = new MemoryStorage()
   const queue = await new JobQueue({ storage }).start()

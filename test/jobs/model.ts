@@ -3,7 +3,7 @@ import type { JobState, JobStorage, Outcome } from '../../src/jobs/storage.ts'
 import fc from '../properties.ts'
 import { claim, newJob } from './kit.ts'
 
-interface ModelJob { readonly id: number, readonly topic: string, priority: number, state: JobState, due: number, attempts: number, token: string | undefined }
+interface ModelJob { readonly id: number, readonly topic: string, priority: number, state: JobState, due: number, attempts: number, crashes: number, token: string | undefined }
 
 /**
  * Delays and TTRs are whole steps, and time goes on by a little more than whole steps. So every deadline is clearly over or clearly not, although
@@ -20,7 +20,7 @@ const anyHolder = fc.constantFrom('right', 'right', 'right', 'old', 'nobody')
 const anyOutcome: fc.Arbitrary<Outcome> = fc.oneof(
   fc.record({ to: fc.constant('deleted' as const) }),
   fc.record({ to: fc.constant('buried' as const), priority: fc.option(anyPriority, { nil: undefined }) }),
-  fc.record({ to: fc.constant('ready' as const), delayMs: anyDelay, priority: fc.option(anyPriority, { nil: undefined }) })
+  fc.record({ to: fc.constant('ready' as const), delayMs: anyDelay, postpone: fc.boolean(), priority: fc.option(anyPriority, { nil: undefined }) })
 )
 
 export type Command = typeof anyCommand extends fc.Arbitrary<infer T> ? T : never
@@ -45,7 +45,7 @@ export class Model {
     switch (command.kind) {
       case 'put': {
         const { topic, priority, delayMs } = command
-        this.#jobs.push({ id: ++this.#lastId, topic, priority, state: delayMs > 0 ? 'delayed' : 'ready', due: this.#now + delayMs, attempts: 0, token: undefined })
+        this.#jobs.push({ id: ++this.#lastId, topic, priority, state: delayMs > 0 ? 'delayed' : 'ready', due: this.#now + delayMs, attempts: 0, crashes: 0, token: undefined })
         return [[this.#lastId], await storage.put([newJob(topic, { priority, delayMs, ttrMs })])]
       }
       case 'claim': {
@@ -75,6 +75,7 @@ export class Model {
         const ms = command.steps * stepMs + 1
         this.#now += ms
         for (const job of this.#jobs) {
+          if (job.state === 'reserved' && job.due <= this.#now) job.crashes++
           if ((job.state === 'delayed' || job.state === 'reserved') && job.due <= this.#now) Object.assign(job, { state: 'ready', token: undefined })
         }
         return [undefined, await advance(ms)]
@@ -88,9 +89,9 @@ export class Model {
     const found = []
     for (let id = 1; id <= this.#lastId; id++) {
       const job = await storage.find(id)
-      if (job !== undefined) found.push([id, job.topic, job.state, job.priority, job.attempts])
+      if (job !== undefined) found.push([id, job.topic, job.state, job.priority, job.attempts, job.crashes])
     }
-    return [this.#jobs.map(({ id, topic, state, priority, attempts }) => [id, topic, state, priority, attempts]), found]
+    return [this.#jobs.map(({ id, topic, state, priority, attempts, crashes }) => [id, topic, state, priority, attempts, crashes]), found]
   }
 
   #pick ({ job: index, holder }: { readonly job: number, readonly holder: string }): [ModelJob | undefined, string | undefined] {
@@ -103,7 +104,8 @@ export class Model {
       this.#jobs.splice(this.#jobs.indexOf(job), 1)
       return
     }
-    if (job.state === 'buried') job.attempts = 0
+    if (job.state === 'buried') job.attempts = job.crashes = 0
+    if (job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) job.attempts--
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
     Object.assign(job, { state: delayMs > 0 ? 'delayed' : outcome.to, due: this.#now + delayMs, token: undefined, priority: outcome.priority ?? job.priority })
   }

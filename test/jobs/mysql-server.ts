@@ -42,7 +42,7 @@ export class MySQLServer {
     this.socket = socket
     this.url = `mysql://root@localhost/${database}?socketPath=${socket}`
     this.#args = args
-    this.database = new MySQLDatabase({ url: this.url, connectionLimit: 3, ssl: undefined })
+    this.database = new MySQLDatabase({ url: this.url, ssl: undefined, timeoutMs: 10_000 })
   }
 
   static async start (t: Test): Promise<MySQLServer> {

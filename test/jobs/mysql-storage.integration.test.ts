@@ -7,6 +7,7 @@ import type { RingMQError } from '../../src/client/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MySQLStorage } from '../../src/jobs/mysql-storage.ts'
 import type { StoredJob } from '../../src/jobs/storage.ts'
+import { OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
 import { claim, newJob } from './kit.ts'
@@ -144,13 +145,73 @@ t.test('MariaDB', options, async t => {
     for (const [index, id] of ids.entries()) t.match(await storage.find(id), { topic: 'abc'[index]! })
   })
 
+  t.test('a put above max_allowed_packet fails for good, and alone', async t => {
+    await server.database.run('SET GLOBAL max_allowed_packet = 1048576')
+    t.teardown(async () => await server.database.run('SET GLOBAL max_allowed_packet = DEFAULT'))
+    const storage = await open(t, server.url, 'packet')
+    const put = async (...sizes: number[]): Promise<number[]> => await storage.put(sizes.map(size => newJob('a', { body: Buffer.alloc(size) })))
+    const results = await Promise.allSettled([put(1), put(1, 2_000_000), put(900_000), put(200_000, 200_000, 200_000)])
+    t.match(results.map(({ status }) => status), ['fulfilled', 'rejected', 'fulfilled', 'fulfilled'])
+    t.match(results[1], { reason: { code: 'STORAGE_FAILED', canRetry: false, message: /2000000 bytes .* max_allowed_packet/ } })
+    t.match((await storage.counts()).get('a'), { ready: 5 })
+  })
+
+  t.test('new tables are complete, and older ones work without the right to alter them', async t => {
+    await server.database.run('CREATE USER app@localhost')
+    await server.database.run('CREATE DATABASE shop')
+    await server.database.run('GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON shop.* TO app@localhost')
+    const rootUrl = server.url.replace('/test?', '/shop?')
+    const appUrl = rootUrl.replace('root', 'app')
+    const unique = newJob('a', { uniqueId: 'x' })
+    t.strictSame(await (await open(t, appUrl, 'own')).put([unique, unique]), [1, 1])
+
+    await server.database.run('ALTER TABLE shop.own_jobs DROP KEY by_unique_id, DROP unique_id, DROP crashes')
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    const limited = await open(t, appUrl, 'own')
+    t.match(warnings(), [{ args: [/ALTER TABLE `own_jobs` ADD crashes/] }, { args: [/ADD unique_id/] }])
+    const [job] = await claim(limited, ['a'])
+    t.equal(job!.crashes, undefined)
+    t.equal(await limited.finish(job!, 'token', { to: 'ready', delayMs: 0, postpone: true }), true)
+    await t.rejects(limited.put([unique]), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
+
+    t.match(await (await open(t, rootUrl, 'own')).find(1), { attempts: 0, crashes: 0 }, 'a program with the right adds the columns')
+    t.equal(new Set(await limited.put([unique, unique])).size, 1)
+  })
+
+  t.test('a backup delays the new columns, but not the start', async t => {
+    await open(t, server.url, 'backup')
+    await server.database.run('ALTER TABLE backup_jobs DROP crashes')
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    await server.database.transact(async backup => {
+      await backup.rows('SELECT COUNT(*) FROM backup_jobs')
+      t.strictSame(await (await open(t, server.url, 'backup')).put([newJob('a')]), [1])
+    })
+    t.match(warnings(), [{ args: [/Lock wait timeout/] }])
+  })
+
+  t.test('after a silent drop, one call fails and not one for each idle connection', async t => {
+    const proxy = await OutageProxy.open(t, Number(new URL((await Detour.open(t, server)).url).port))
+    await open(t, server.url, 'dropped')
+    const storage = new MySQLStorage({ url: `mysql://root@${proxy.address}/test`, prefix: 'dropped', timeout: '2s' })
+    t.teardown(async () => await storage.close())
+    await storage.open()
+    await Promise.all(Array.from({ length: 5 }, async () => await storage.counts()))
+    const accepted = proxy.accepted
+    proxy.goSilent()
+    await t.rejects(storage.put([newJob('a')]), { code: 'UNAVAILABLE', message: /no response within 2000 ms/ })
+    proxy.recover({ keepLost: true })
+    t.strictSame(await storage.put([newJob('a')]), [1])
+    t.equal(proxy.accepted, accepted + 1, 'on a new connection')
+  })
+
   t.test('tables of a newer version are refused, and other mistakes', async t => {
     await open(t, server.url, 'newer')
     await server.database.run('UPDATE newer_about SET version = version + 1')
     await t.rejects(new MySQLStorage({ url: server.url, prefix: 'newer' }).open(), { code: 'STORAGE_FAILED', message: /newer version/ })
     await t.rejects(new MySQLStorage({ url: server.url.replace('root', 'root:wrong') }).open(), { code: 'STORAGE_FAILED', message: /Access denied/ })
-    await t.rejects(new MySQLStorage({ url: server.url, ssl: {} }).open(), { message: /does not support secure connection/ })
+    await t.rejects(new MySQLStorage({ url: server.url, ssl: {} }).open(), { canRetry: false, message: /does not support secure connection/ })
     for (const url of ['127.0.0.1', 'mysql://127.0.0.1', 'redis://127.0.0.1/jobs']) t.throws(() => new MySQLStorage({ url }), { code: 'INVALID_ARGUMENT' })
+    t.throws(() => new MySQLStorage({ url: 'mariadb://user:s3cret@127.0.0.1/jobs' }), { message: /user:\*\*\*@/ })
     for (const more of [{ prefix: 'a`b' }, { connectionLimit: 0 }, { ssl: true as unknown as object }]) t.throws(() => new MySQLStorage({ url: server.url, ...more }), { code: 'INVALID_ARGUMENT' })
   })
 

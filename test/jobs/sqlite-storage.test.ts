@@ -59,6 +59,43 @@ t.test('a full file refuses jobs until others are deleted, and everything else g
   t.strictSame(await storage.put([big]), [2])
 })
 
+t.test('the file stays usable for the program that has its own data in it', async t => {
+  const folder = t.testdir()
+  for (const [version, table] of [[0, 'users'], [1, 'jobs'], [3, 'Bodies']] as const) {
+    const path = join(folder, `${version}.db`)
+    const own = new DatabaseSync(path)
+    own.exec(`CREATE TABLE ${table} (name TEXT); INSERT INTO ${table} VALUES ('own'); PRAGMA user_version = ${version}`)
+    for (const id of [1, 2]) {
+      const storage = new SQLiteStorage({ path, flush: 'os' })
+      await storage.open()
+      await storage.put([newJob('a', { uniqueId: String(id) })])
+      t.match(await storage.claim(['a'], 1, 'token'), [{ id, body: Buffer.from('of a') }])
+      await storage.close()
+    }
+    t.same(own.prepare('PRAGMA user_version').get(), { user_version: version })
+    t.same(own.prepare(`SELECT * FROM ${table}`).all(), [{ name: 'own' }])
+  }
+})
+
+t.test('a call that the file refuses does not fail the others of its transaction', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  const storage = new SQLiteStorage({ path, flush: 'os' })
+  await storage.open()
+  new DatabaseSync(path).exec("CREATE TRIGGER small BEFORE INSERT ON bodies WHEN length(NEW.body) > 100 BEGIN SELECT RAISE(ROLLBACK, 'too large'); END")
+  const large = newJob('a', { body: Buffer.alloc(101) })
+  const results = await Promise.allSettled([storage.put([newJob('a')]), storage.put([large]), storage.claim(['a'], 5, 'token')])
+  t.match(results, [{ value: [1] }, { reason: { code: 'STORAGE_FAILED', message: /too large/ } }, { value: { length: 1 } }])
+})
+
+t.test('a kick by an earlier version, which knows no crashes, resets them too', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  const storage = new SQLiteStorage({ path, flush: 'os' })
+  await storage.open()
+  await storage.put([newJob('a')])
+  new DatabaseSync(path).exec('UPDATE jobs SET attempts = 0, crashes = 4')
+  t.match(await storage.claim(['a'], 1, 'token'), [{ attempts: 1, crashes: 0 }])
+})
+
 t.test('a file of an earlier version takes unique ids, too', async t => {
   const path = join(t.testdir(), 'jobs.db')
   const storage = new SQLiteStorage({ path })
@@ -66,9 +103,12 @@ t.test('a file of an earlier version takes unique ids, too', async t => {
   await storage.put([newJob('a')])
   await storage.close()
   new DatabaseSync(path).exec('DROP INDEX jobs_by_unique_id; ALTER TABLE jobs DROP COLUMN unique_id')
+  new DatabaseSync(path).exec('DROP TABLE ringmq_schema; ALTER TABLE jobs DROP COLUMN crashes; PRAGMA user_version = 1')
   await storage.open()
   const job = newJob('a', { uniqueId: 'x' })
   t.strictSame(await storage.put([job, job]), [2, 2])
+  t.match(await storage.find(1), { state: 'ready', crashes: 0 })
+  t.same(new DatabaseSync(path).prepare('PRAGMA user_version').get(), { user_version: 1 }, 'the earlier version still opens it')
   await storage.close()
 })
 

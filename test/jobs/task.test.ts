@@ -1,10 +1,12 @@
 /** Handlers on the storage in memory. Whatever takes time here ends by an event. */
 import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { RingMQError } from '../../src/client/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
 import { Task } from '../../src/jobs/task.ts'
+import { blockEventLoop } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
@@ -193,6 +195,170 @@ t.test('jobs are done although onError fails', async t => {
   await task.put('x')
   await until(async () => (await queue.allStats()).size === 0)
   t.match(printed(), [{ args: [/^job 1 of a, attempt 1/, { message: 'of onError' }] }])
+})
+
+t.test('an onError that rejects is printed, and does not end the process', async t => {
+  const { promise: printed, resolve } = Promise.withResolvers<unknown>()
+  t.capture(console, 'error', (_, failure) => resolve(failure))
+  await using queue = await new JobQueue().start()
+  const onError = async (): Promise<void> => { throw new Error('the tracker is down') }
+  const task = new Task<void>(queue, { topic: 'a', retries: 0, handler: () => { throw new Error('broken') }, onError })
+  task.start()
+  await task.put()
+  t.match(await printed, { message: 'the tracker is down' })
+})
+
+t.test('a task without values gets undefined', async t => {
+  await using queue = await new JobQueue().start()
+  const { promise: handled, resolve } = Promise.withResolvers<unknown[]>()
+  await using task = new Task<void>(queue, { topic: 'a', handler: value => resolve([value]) })
+  task.start()
+  await task.put()
+  t.strictSame(await handled, [undefined])
+})
+
+t.test('postponing and releasing use up no retries, also when the handler does not wait for them', async t => {
+  await using queue = await new JobQueue().start()
+  const attempts: number[] = []
+  const errors: string[] = []
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    retries: 1,
+    backOff: 0,
+    handler: async (_, { job, postpone }) => {
+      const run = attempts.push(job.attempts)
+      if (run <= 3) await postpone('1ms')
+      else if (run <= 6) await queue.release(job, { delay: 1 })
+      else if (run <= 9) postpone(1).catch(() => {})
+      else if (run === 10) postpone('soon' as '1s').catch(() => {})
+      else throw Object.assign(new Error('broken'), { code: 'BROKEN' })
+    },
+    onError: error => errors.push(codeOf(error))
+  })
+  task.start()
+  await task.put()
+  await until(async () => (await queue.stats('a')).buried === 1)
+  t.strictSame(attempts, [1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2])
+  t.strictSame(errors, ['INVALID_ARGUMENT', 'BROKEN'])
+})
+
+t.test('a handler that has finished its job goes on undisturbed, and a stop waits for it', async t => {
+  const queue = await new JobQueue().start()
+  const { promise: finished, resolve } = Promise.withResolvers<void>()
+  const events: unknown[] = []
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    handler: async (_, { job, signal }) => {
+      await queue.delete(job)
+      resolve()
+      // The first touch would be due after a third of this time.
+      await new Promise(resolve => setTimeout(resolve, job.ttrMs / 2))
+      events.push(signal.aborted, await queue.put('b', 'next'))
+    },
+    onError: error => events.push(error)
+  })
+  task.start()
+  await task.put(undefined, { ttr: '2s' })
+  await finished
+  await queue.stop()
+  t.strictSame(events, [false, 2])
+})
+
+/** Lets workers vanish with the next jobs of a topic. */
+async function crash (queue: JobQueue, clock: VirtualClock, topic: string, count: number): Promise<void> {
+  await queue.reserveBatch(topic, count)
+  clock.advance(60_001)
+}
+
+t.test('crashes have a budget of their own', async t => {
+  const clock = new VirtualClock()
+  const queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  await queue.putBatch([{ topic: 'a', body: '"poison"' }, { topic: 'a', body: '"failing"' }])
+  for (const count of [2, 2, 1]) await crash(queue, clock, 'a', count)
+  const runs: string[] = []
+  const errors: string[] = []
+  const handler = (value: string): void => {
+    runs.push(value)
+    throw Object.assign(new Error('broken'), { code: 'BROKEN' })
+  }
+  const onError = (error: unknown): void => { errors.push(codeOf(error)) }
+  new Task(queue, { topic: 'a', retries: 1, crashRetries: 2, backOff: 0, handler, onError }).start()
+  await until(async () => (await queue.stats('a')).buried === 2)
+  t.strictSame(runs, ['failing', 'failing'], 'two crashes have cost it no retry')
+  t.strictSame(errors, ['TOO_MANY_ATTEMPTS', 'BROKEN', 'BROKEN'])
+  await queue.stop()
+})
+
+t.test('while a suspect runs, its process holds no other job of any task or queue', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  await using other = await new JobQueue().start()
+  await queue.putBatch(Array.from({ length: 3 }, () => ({ topic: 'a', body: '' })))
+  await crash(queue, clock, 'a', 3)
+  for (const place of [queue, other]) await place.putBatch(Array.from({ length: 12 }, () => ({ topic: 'a', body: '' })))
+  const reserved = async (): Promise<number> => (await queue.stats('a')).reserved + (await other.stats('a')).reserved
+  const seen = { bySuspects: [] as number[], byOthers: [] as number[], attempts: new Set<number>() }
+  for (const place of [other, queue]) {
+    new Task<void>(place, {
+      topic: 'a',
+      concurrency: 5,
+      handler: async (_, { job }) => {
+        for (let turn = 0; turn < 3; turn++) await nextTurn()
+        seen[job.crashes === 1 ? 'bySuspects' : 'byOthers'].push(await reserved())
+        seen.attempts.add(job.attempts - job.crashes!)
+      }
+    }).start()
+  }
+  await until(async () => (await queue.allStats()).size + (await other.allStats()).size === 0)
+  t.strictSame(seen.bySuspects, [1, 1, 1])
+  t.ok(seen.byOthers.some(count => count > 1), 'the others run side by side')
+  t.strictSame(seen.attempts, new Set([1]), 'making room costs no attempt')
+})
+
+for (const concurrency of [1, 30]) {
+  t.test(`the event loop turns between handlers that compute, with a concurrency of ${concurrency}`, async t => {
+    await using queue = await new JobQueue().start()
+    await queue.putBatch(Array.from({ length: 30 }, () => ({ topic: 'a', body: '' })))
+    let sinceTurn = 0
+    let most = 0
+    const handler = (): void => {
+      blockEventLoop(6)
+      most = Math.max(most, ++sinceTurn)
+      setImmediate(() => { sinceTurn = 0 })
+    }
+    new Task<void>(queue, { topic: 'a', concurrency, handler }).start()
+    await until(async () => (await queue.allStats()).size === 0)
+    t.ok(most <= 6, `at most ${most} handlers in one turn`)
+  })
+}
+
+t.test('a stop that a handler begins without awaiting it still waits for that handler', async t => {
+  const storage = new MemoryStorage()
+  const queue = await new JobQueue({ storage }).start()
+  const { promise: stopped, resolve } = Promise.withResolvers<void>()
+  const task = new Task<void>(queue, { topic: 'a', handler: () => { resolve(queue.stop()) } })
+  await task.put()
+  task.start()
+  await stopped
+  t.equal(queue.cut.aborted, true)
+  t.equal(await storage.find(1), undefined)
+})
+
+t.test('waits and timeouts beyond 24.8 days do not fire at once', async t => {
+  const queue = await new JobQueue().start()
+  const errors: unknown[] = []
+  const { promise: begun, resolve } = Promise.withResolvers<void>()
+  const handler = async (_: unknown, { signal }: { signal: AbortSignal }): Promise<void> => {
+    resolve()
+    await new Promise(resolve => setTimeout(resolve, 30))
+    signal.throwIfAborted()
+  }
+  const task = new Task<void>(queue, { topic: 'a', timeout: '100d', handler, onError: error => errors.push(error) })
+  task.start()
+  await task.put(undefined, { ttr: '100d' })
+  await begun
+  await Promise.all([task.stop({ timeout: '100d' }), queue.stop({ timeout: '100d' })])
+  t.strictSame(errors, [])
 })
 
 t.test('a task that was stopped does not seem to start again', async t => {

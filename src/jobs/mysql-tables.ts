@@ -1,0 +1,109 @@
+/**
+ * Creates the tables of jobs in MySQL, and adds the columns that tables of older versions lack. Older versions ignore
+ * those columns, so they can share the tables. Other programs may do the same steps at the same time.
+ */
+import { RingMQError } from '../client/error.ts'
+import type { MySQLDatabase } from './mysql-database.ts'
+
+/** The database's clock, in milliseconds since 1970, whatever the time zone is. */
+export const now = "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
+
+/** It grows only with a change that older versions must not meet. */
+const version = 1
+
+const additions = {
+  crashes: { clauses: ['crashes INT UNSIGNED NOT NULL DEFAULT 0'], lack: 'crashes count as failures' },
+  unique_id: {
+    clauses: ['unique_id VARBINARY(255)', 'UNIQUE KEY by_unique_id (topic, unique_id)'],
+    lack: 'jobs cannot have a uniqueId'
+  }
+} as const
+
+type AddedColumn = keyof typeof additions
+
+export class MySQLTables {
+  /** The quoted names. */
+  readonly jobs: string
+  readonly about: string
+  readonly #database: MySQLDatabase
+  #columns: ReadonlySet<unknown> = new Set()
+
+  constructor (database: MySQLDatabase, prefix: string) {
+    this.#database = database
+    this.jobs = `\`${prefix}_jobs\``
+    this.about = `\`${prefix}_about\``
+  }
+
+  /**
+   * A column that cannot be added, for lack of rights or during a backup, is a warning: the program has worked without.
+   *
+   * @throws RingMQError  STORAGE_FAILED: a newer version has made the tables
+   */
+  async prepare (): Promise<void> {
+    if ((await this.#version() ?? await this.#create()) > version) {
+      throw new RingMQError('STORAGE_FAILED', `the tables ${this.jobs} and ${this.about} were made by a newer version of this library`)
+    }
+    await this.#readColumns()
+    for (const column of Object.keys(additions) as AddedColumn[]) {
+      await this.add(column).catch((error: Error) => process.emitWarning(error.message, 'RingMQWarning'))
+    }
+  }
+
+  has (column: AddedColumn): boolean {
+    return this.#columns.has(column)
+  }
+
+  /** @throws RingMQError  the column is missing and cannot be added now; the message has the statement that adds it */
+  async add (column: AddedColumn): Promise<void> {
+    if (!this.has(column)) await this.#readColumns()
+    if (this.has(column)) return
+    const { clauses, lack } = additions[column]
+    const sql = `ALTER TABLE ${this.jobs} ${clauses.map(clause => `ADD ${clause}`).join(', ')}`
+    const problem = await this.#database.runOnce(sql).then(() => undefined, (error: RingMQError) => error)
+    await this.#readColumns()
+    if (problem === undefined || this.has(column)) return
+    const { code, message, canRetry } = problem
+    throw new RingMQError(code, `${lack} until this statement has run: ${sql} (${message})`, { canRetry, cause: problem })
+  }
+
+  async #readColumns (): Promise<void> {
+    this.#columns = new Set((await this.#database.rows(`SHOW COLUMNS FROM ${this.jobs}`)).map(row => String(row['Field'])))
+  }
+
+  /** @returns undefined: there are no tables, or another program has only begun to create them */
+  async #version (): Promise<number | undefined> {
+    try {
+      const [row] = await this.#database.rows(`SELECT version FROM ${this.about}`)
+      return row === undefined ? undefined : Number(row['version'])
+    } catch (error) {
+      if (((error as Error).cause as { code?: string } | undefined)?.code === 'ER_NO_SUCH_TABLE') return undefined
+      throw error
+    }
+  }
+
+  /** The row with the version comes last: a program that finds it finds everything. */
+  async #create (): Promise<number> {
+    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.jobs} (
+      id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+      topic VARBINARY(600) NOT NULL, -- 200 characters of UTF-16
+      state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL,
+      sort_key BIGINT NOT NULL,
+      priority INT UNSIGNED NOT NULL,
+      attempts INT UNSIGNED NOT NULL DEFAULT 0,
+      ttr_ms BIGINT NOT NULL,
+      wait_ms BIGINT NOT NULL, -- how long the present delay or reservation is in all
+      token VARBINARY(200),
+      body LONGBLOB NOT NULL,
+      body_rest LONGBLOB,
+      ${Object.values(additions).flatMap(({ clauses }) => clauses).join(', ')},
+      KEY in_order (topic, state, sort_key, id)
+    ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`)
+    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.about} (
+      id INT NOT NULL PRIMARY KEY,
+      version INT NOT NULL,
+      clock_ms BIGINT NOT NULL -- the time when a program last looked
+    ) ENGINE = InnoDB`)
+    await this.#database.run(`INSERT IGNORE INTO ${this.about} VALUES (1, ${version}, ${now})`)
+    return (await this.#version())!
+  }
+}
