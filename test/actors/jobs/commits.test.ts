@@ -39,12 +39,11 @@ t.test('a TTR starts when the reservation is committed', async t => {
   const id = await jobs.put('x', { ttrMs: 10_000 })
   await cluster.run(3000)
   const { delayMs } = disk
-  disk.delayMs = () => 4000
+  disk.delayMs = () => 4321
   const claimed = jobs.send(jobs.claimRequest())
   await cluster.until(() => claimed() !== undefined, 'the job')
   disk.delayMs = delayMs
-  await cluster.run(9900)
-  t.equal(await jobs.state(id), 'reserved')
+  t.ok((await jobs.find(id)).remainingMs > 9990)
   await jobs.done()
 })
 
