@@ -6,7 +6,8 @@ import { freePort, freePorts } from './ports.ts'
 t.test('no port is handed out twice, also beside another owner of blocks', async t => {
   // A second instance of the module competes for blocks as another process does.
   const other = await import(`./ports.ts?${'other'}`) as typeof import('./ports.ts')
-  const ports = await Promise.all(Array.from({ length: 600 }, async (_, i) => await [freePort, other.freePort][i % 2]!()))
+  const ports = await Promise.all(Array.from({ length: 600 }, async (_, i) =>
+    await [freePort, other.freePort][i % 2]!()))
   t.equal(new Set(ports).size, ports.length)
   t.ok(ports.every(port => port < 32_768), 'all are below the ephemeral range')
 })

@@ -1,0 +1,218 @@
+/**
+ * Folders that brokers of 50de253 wrote (`write.ts`), opened by today's. The brokers first run at the date of the
+ * writing, where clients go on with what they had begun, and then two days later, when all that waited is due.
+ */
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { type ConsumedMessage, RingMQ } from '../../../src/index.ts'
+import { BrokerStorage, type JobStorage } from '../../../src/jobs/index.ts'
+import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
+import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
+import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
+import { jobTubes } from '../../../src/protocol/apis/job-tubes.ts'
+import { temporaryFolder } from '../../broker/kit.ts'
+import { Cluster } from '../../cluster/cluster.ts'
+import { ClusterClient } from '../../cluster/cluster-client.ts'
+import { openNetwork } from '../../cluster/network.ts'
+import { until } from '../../until.ts'
+import { setDate } from '../shifted-date.ts'
+import {
+  brokerFlags, type Clients, type Handles, type Holds, type Prefix, prefixes, readContents, readOffsets, readTopic
+} from './contents.ts'
+import { checkDueJobs, checkJobs, dayMs, slackMs } from './jobs.ts'
+import { isAccepted, retryPolicy, sendInSequence } from './store.ts'
+
+t.setTimeout(600_000)
+
+/** One of the two copies of everything, in running brokers. */
+interface Copy extends Clients {
+  readonly prefix: Prefix
+  readonly handles: Handles
+  readonly jobs: JobStorage
+}
+type Checks = Readonly<Record<string, (t: Test, copy: Copy) => Promise<void>>>
+
+const undecided = (): 'unknown' => 'unknown'
+const valuesOf = (messages: readonly ConsumedMessage[]): string[] => messages.map(({ value }) => String(value))
+const committed = async (sdk: RingMQ, topic: string): Promise<string[]> =>
+  valuesOf(await readTopic(sdk, topic, 'read-committed'))
+
+/** Waits until the topic has as many messages as `values`, and compares them in any order. */
+async function arrive (t: Test, sdk: RingMQ, topic: string, values: readonly string[]): Promise<void> {
+  await until(async () => (await committed(sdk, topic)).length >= values.length, `${topic} has ${values.join('; ')}`)
+  t.same((await committed(sdk, topic)).sort(), values.toSorted())
+}
+
+const atOnce: Checks = {
+  async 'an idempotent producer goes on' (t, copy) {
+    const { offset, ...producer } = copy.handles.idempotent
+    t.equal(await sendInSequence(copy, copy.prefix, producer, 0), offset, 'a retry is answered with its offset')
+    t.ok(await sendInSequence(copy, copy.prefix, producer, 1) > offset)
+    const { producerId } =
+      await copy.raw.ask(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 0 }, isAccepted)
+    t.ok(producerId > copy.handles.transactions.abandoned.producerId, 'no producer id is given twice')
+  },
+
+  async 'groups go on' (t, { sdk, raw, prefix, handles }) {
+    const member = { groupId: `${prefix}-shipping`, groupInstanceId: 'instance-1', ...handles.member }
+    t.ok(await raw.ask(heartbeat, 3, member, isAccepted), 'the member keeps its generation')
+    await using consumer = sdk.consumer({ group: `${prefix}-billing`, topics: [`${prefix}-orders`], start: 'earliest' })
+    const first = new Map<number, number>()
+    for await (const { partition, offset } of consumer) {
+      if (!first.has(partition)) first.set(partition, offset)
+      if (first.size === 2) break
+    }
+    t.same([...first.values()], [8, 8])
+  },
+
+  async 'an open transaction is committed' (t, { sdk, raw, prefix, handles }) {
+    t.same(await committed(sdk, `${prefix}-ledger`), ['committed'])
+    const identity = { transactionalId: `${prefix}-open`, ...handles.transactions.open }
+    await raw.ask(endTxn, 5, { ...identity, committed: true }, isAccepted)
+    await arrive(t, sdk, `${prefix}-ledger`, ['committed', 'open'])
+    await until(async () => (await readOffsets(raw, `${prefix}-open`)).length > 0)
+    t.same(await readOffsets(raw, `${prefix}-open`), [`${prefix}-orders/0 5`])
+  },
+
+  async 'delayed messages are found by their own ids' (t, { sdk, prefix, handles }) {
+    const [delayed, topic] = [sdk.delayedProducer(), `${prefix}-reminders`]
+    t.match(await delayed.query({ topic, ownId: 'own-far' }), { id: handles.pending['far'], state: 'waiting' })
+    const listed = await Array.fromAsync(delayed.list({ topic }), ({ ownId }) => ownId)
+    t.same(listed.sort(), ['own-far', 'own-rescheduled', 'own-waiting'])
+  },
+
+  async 'decisions about half messages stand, and one in doubt is decided' (t, { sdk, prefix, handles: { pending } }) {
+    const listener = { executeLocalTransaction: undecided, checkLocalTransaction: undecided }
+    const producer = sdk.transactionProducer({ group: 'shop', topics: [`${prefix}-halves`], listener })
+    t.match(await producer.commit(pending['rollback']!), { state: 'rolledBack' })
+    t.match(await producer.rollback(pending['commit']!), { state: 'delivered' })
+    t.match(await producer.commit(pending['doubted']!), { state: 'delivered' })
+    await arrive(t, sdk, `${prefix}-halves`, ['commit', 'doubted'])
+  },
+
+  async 'a dead letter is listed, and a dropped one is not' (t, { sdk, prefix }) {
+    const letters =
+      await Array.fromAsync(sdk.deadLetters({ group: `${prefix}-printing`, topic: `${prefix}-invoices` }).list())
+    t.same(valuesOf(letters), ['dead'])
+    t.match(letters[0], { topic: `${prefix}-invoices`, offset: 1, attempts: 1, error: /no paper/ })
+  },
+
+  async 'message groups keep their partitions' (t, { sdk, prefix, handles: { slots } }) {
+    const messages = Object.keys(slots).reverse().map(messageGroup => ({ messageGroup, value: 'paid' }))
+    const sent = await sdk.orderedProducer().sendOrderedMessages(`${prefix}-events`, messages)
+    t.same(sent.map(({ partition }) => partition), Object.values(slots).reverse())
+  },
+
+  async 'messages that were stored are not stored again' (t, { sdk, prefix, handles: { firstCopies } }) {
+    for (const [mode, first] of Object.entries(firstCopies)) {
+      const topic = `${prefix}-dedup-${mode}`
+      const send = async (value: string): Promise<number> =>
+        (await sdk.producer().send({ topic, key: 'key', value, headers: { 'ringmq-id': value } })).offset
+      t.equal(await send('paid'), first)
+      for (const value of ['shipped', 'new']) await send(value)
+      t.same(await committed(sdk, topic), ['paid', 'shipped', 'new'])
+    }
+  },
+
+  async 'jobs keep their states, and a tube its pause' (t, { raw, jobs, prefix, handles }) {
+    await checkJobs(t, jobs, `${prefix}-mail`, handles.jobs)
+    const tube = `${prefix}-paused`
+    const { ready, pauseLeftMs } = (await raw.ask(jobTubes, 0, { tube }, isAccepted)).tubes[0]!
+    t.equal(ready, 1)
+    t.ok(pauseLeftMs > dayMs - slackMs && pauseLeftMs <= dayMs, `${pauseLeftMs} ms are left`)
+    t.same(await jobs.claim([tube], 1, `${tube} at once`), [])
+  }
+}
+
+const twoDaysLater: Checks = {
+  async 'a new producer aborts its open transaction; only committed ones deliver' (t, { sdk, raw, prefix }) {
+    const transactionalId = `${prefix}-abandoned`
+    await raw.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000 }, isAccepted)
+    await arrive(t, sdk, `${prefix}-ledger`, ['committed', 'committed, delayed', 'open', 'open, delayed'])
+    t.same(await readOffsets(raw, `${prefix}-abandoned`), [])
+  },
+
+  async 'delayed messages arrive whole' (t, { sdk, prefix, handles }) {
+    const topic = `${prefix}-reminders`
+    await arrive(t, sdk, topic, ['delivered', 'waiting', 'rescheduled'])
+    for (const { key, value, headers } of await readTopic(sdk, topic, 'read-committed')) {
+      t.same([String(key), headers['trace']], ['key', value])
+    }
+    t.match(await sdk.delayedProducer().cancel(handles.pending['far']!), { state: 'cancelled' })
+  },
+
+  async 'the producer of a half message is asked about it' (t, { sdk, prefix }) {
+    const asked = new Set<string>()
+    const checkLocalTransaction = (transactionId: string): 'commit' => {
+      asked.add(transactionId)
+      return 'commit'
+    }
+    const listener = { executeLocalTransaction: undecided, checkLocalTransaction }
+    sdk.transactionProducer({ group: 'shop', topics: [`${prefix}-halves`], listener })
+    await arrive(t, sdk, `${prefix}-halves`, ['commit', 'doubted', 'prepared'])
+    t.same([...asked], ['prepared'])
+  },
+
+  async 'a failed message is tried again' (t, { sdk, prefix }) {
+    const done = new AbortController()
+    const consumer =
+      sdk.retryingConsumer({ group: `${prefix}-printing`, topics: [`${prefix}-invoices`], retry: retryPolicy })
+    await consumer.run(({ value, attempt }) => {
+      t.same([String(value), attempt], ['retried', 2])
+      done.abort()
+    }, { signal: done.signal })
+  },
+
+  async 'delayed jobs are ready, and the pause is over' (t, { jobs, prefix, handles }) {
+    await checkDueJobs(t, jobs, `${prefix}-mail`, handles.jobs)
+    const tube = `${prefix}-paused`
+    t.same((await jobs.claim([tube], 1, `${tube} later`)).map(({ body }) => String(body)), ['waits'])
+  }
+}
+
+async function connect (t: Test, cluster: Cluster): Promise<Clients & { readonly jobs: JobStorage }> {
+  await cluster.repair()
+  await cluster.isWhole()
+  const options = { brokers: cluster.addresses, timeoutMs: 120_000 }
+  const raw = new ClusterClient({ addresses: cluster.addresses, answerMs: 60_000 })
+  const [sdk, jobs] = [new RingMQ(options), new BrokerStorage(options)]
+  t.teardown(async () => await Promise.all([sdk.close(), raw.close(), jobs.close()]))
+  await jobs.open()
+  return { sdk, raw, jobs }
+}
+
+/** The checks use different topics and groups, so they run at the same time. */
+function check (t: Test, checks: Checks, clients: Omit<Copy, 'prefix' | 'handles'>, { handles }: Holds): void {
+  t.jobs = prefixes.length * Object.keys(checks).length
+  for (const prefix of prefixes) {
+    for (const [name, run] of Object.entries(checks)) {
+      t.test(`${prefix}: ${name}`, async t => await run(t, { ...clients, prefix, handles: handles[prefix] }))
+    }
+  }
+}
+
+for (const [name, brokers] of [['one', 1], ['three', 3]] as const) {
+  t.test(`what ${name} stored`, async t => {
+    const stored = join(import.meta.dirname, 'stored')
+    const holds = JSON.parse(readFileSync(join(stored, `${name}.json`), 'utf8')) as Holds
+    const folder = await temporaryFolder(t)
+    execFileSync('tar', ['-xzf', join(stored, `${name}.tar.gz`), '--no-same-owner', '-m', '-C', folder])
+    let env = setDate(holds.writtenAtMs + 60_000)
+    const network = await openNetwork('plain', brokers)
+    const cluster = await Cluster.prepare({ network, folder, flags: brokerFlags, each: () => ({ env }) })
+    t.teardown(async () => await cluster.close())
+
+    await t.test('a minute later', async t => {
+      const clients = await connect(t, cluster)
+      t.strictSame(await readContents(clients, holds.handles), holds.contents, 'all is as the release saw it')
+      check(t, atOnce, clients, holds)
+    })
+    for (const { exit } of await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.stop(index)))) {
+      t.equal(exit.code, 0)
+    }
+    env = setDate(holds.writtenAtMs + 2 * dayMs)
+    await t.test('two days later', async t => check(t, twoDaysLater, await connect(t, cluster), holds))
+  })
+}
