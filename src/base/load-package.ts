@@ -3,7 +3,7 @@
  * fail at an optional package that is not installed. A bundled program finds the package beside its bundle.
  */
 
-/** @throws Error  the package cannot be loaded; the message says what to do */
+/** @throws Error  the package cannot be loaded; the message names it and says why */
 export function loadPackage<Package> (name: string): Package {
   // webpack rewrites calls of an imported `createRequire`.
   const { createRequire } = process.getBuiltinModule('node:module')
@@ -17,5 +17,5 @@ export function loadPackage<Package> (name: string): Package {
     }
   }
   const reason = String((cause as Error).message).split('\n')[0]
-  throw new Error(`the package ${name} cannot be loaded (${reason}); a bundled program needs it installed beside the bundle`, { cause })
+  throw new Error(`the package ${name} cannot be loaded: ${reason}`, { cause })
 }

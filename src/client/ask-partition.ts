@@ -1,6 +1,7 @@
 /** One question to one partition, by the APIs that have their answers in the same places. */
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import { BrokerError, checkTopic } from './broker-error.ts'
+import type { Outage } from './deadlines.ts'
 import { askOwn } from './own-api.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
@@ -16,7 +17,10 @@ interface PartitionQuestion {
  * Asks the partition's leader; again, if that cannot answer.
  * @returns undefined if the topic was deleted, even if there is another of its name
  */
-export async function askPartition<A extends AnyApi> (router: TopicRouter, api: A, topic: KnownTopic, partition: PartitionQuestion, more: Partial<RequestToWrite<A>> = {}): Promise<PartitionAnswer<A> | undefined> {
+export async function askPartition<A extends AnyApi> (
+  router: TopicRouter, api: A, topic: KnownTopic, partition: PartitionQuestion, more: Partial<RequestToWrite<A>> = {},
+  outage?: Outage
+): Promise<PartitionAnswer<A> | undefined> {
   try {
     return await router.askLeader(topic.name, partition.index, true, async (connection, { id }) => {
       if (id !== topic.id) return undefined
@@ -25,7 +29,7 @@ export async function askPartition<A extends AnyApi> (router: TopicRouter, api: 
       const answer = topics[0]!.partitions[0]!
       checkTopic(topic.name, answer.errorCode, answer.errorMessage)
       return answer
-    })
+    }, outage)
   } catch (error) {
     if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined
     throw error

@@ -75,23 +75,39 @@ export async function beforeDeadline<T> (step: Promise<T>, atMs: number, failure
  */
 export type InTime = <T>(step: Promise<T>) => Promise<T>
 
+/** An outage that a call has met before its first attempt, while it waited behind other calls. */
+export interface Outage {
+  readonly failure: unknown
+  /** Of the call, on the monotonic clock. */
+  readonly deadlineMs: number
+}
+
+/** Messages share the deadline of their batch. In an outage a batch takes new ones for this share of the timeout. */
+export const fillingShare = 0.1
+
 const toItsEnd: InTime = step => step
+
+/** In an outage the first attempt is a retry as well. */
+export function inTimeFor (outage: Outage | undefined): InTime {
+  return outage === undefined ? toItsEnd : async step => await beforeDeadline(step, outage.deadlineMs, outage.failure)
+}
 
 /** Repeats `attempt` until it succeeds, fails for good, or `timeoutMs` have passed; then its last error is thrown. */
 export async function retrying<T> (
   timeoutMs: number,
   attempt: (inTime: InTime) => Promise<T>,
-  canRetry: (error: unknown) => boolean = isRetriable
+  canRetry: (error: unknown) => boolean = isRetriable,
+  outage?: Outage
 ): Promise<T> {
-  const deadlineMs = systemClock.monotonicMs() + timeoutMs
-  let inTime = toItsEnd
+  const deadlineMs = outage?.deadlineMs ?? systemClock.monotonicMs() + timeoutMs
+  let inTime = inTimeFor(outage)
   for (let failures = 1; ; failures++) {
     try {
       return await attempt(inTime)
     } catch (error) {
       if (!hasTimeToRetry(deadlineMs) || error instanceof ClosedError || !canRetry(error)) throw error
       tellOfRetry(error)
-      inTime = async step => await beforeDeadline(step, deadlineMs, error)
+      inTime = inTimeFor({ failure: error, deadlineMs })
     }
     await sleep(retryDelayMs(failures, deadlineMs))
   }

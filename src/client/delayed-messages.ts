@@ -79,10 +79,10 @@ export class DelayedMessages {
 
   #filling (action: Action, topic: KnownTopic, partition: number): Load<Asked[], readonly PendingRow[]> {
     const lanes = this.#lanes[action]
-    const lane = lanes.get(topic.id, partition) ?? lanes.add(topic.id, partition, new Lane<Asked[], readonly PendingRow[]>(() => [], async messages => {
-      const answer = await askPartition(this.#router, apis[action], topic, { index: partition, messages })
+    const lane = lanes.get(topic.id, partition) ?? lanes.add(topic.id, partition, new Lane<Asked[], readonly PendingRow[]>(() => [], async (messages, outage) => {
+      const answer = await askPartition(this.#router, apis[action], topic, { index: partition, messages }, {}, outage)
       return answer?.messages ?? []
-    }))
+    }, this.#router.cluster.timeoutMs))
     const load = lane.filling
     return load.batch.length < askedMax ? load : lane.next()
   }

@@ -9,7 +9,7 @@ import { BatchBuilder } from './batch-builder.ts'
 import { BrokerError, topicError } from './broker-error.ts'
 import type { ProducerIdentity } from './cluster.ts'
 import type { Connection } from './connection.ts'
-import { brokerTimeoutMs } from './deadlines.ts'
+import { brokerTimeoutMs, inTimeFor, type Outage } from './deadlines.ts'
 import { RingMQError } from './error.ts'
 import { HeaderBlock } from './header-block.ts'
 import { Lane, Lanes, type Load } from './lane.ts'
@@ -127,12 +127,12 @@ export class DelayedWriter {
     let producer: ProducerIdentity | undefined
     let topicId = ''
     let sequence = 0
-    const store = async (batch: Batch, mayBegin = true): Promise<Stored> => {
+    const store = async (batch: Batch, outage: Outage | undefined, mayBegin = true): Promise<Stored> => {
       const { builder } = batch
       const asked = this.#producer ??= this.#router.cluster.producerIdentity()
       let attempts = 0
       try {
-        const identity = await asked
+        const identity = await inTimeFor(outage)(asked)
         if (producer !== identity) sequence = 0
         producer = identity
         let records = builder.finish(Codec.none, identity, sequence)
@@ -142,7 +142,7 @@ export class DelayedWriter {
           if (id !== topicId && sequence > 0) records = builder.finish(Codec.none, identity, sequence = 0)
           topicId = id
           return await this.#store(connection, topic, id, partition, records)
-        })
+        }, outage)
         if (stored.refusal === undefined) sequence = (sequence + builder.count) % 2 ** 31
         return stored
       } catch (error) {
@@ -152,9 +152,9 @@ export class DelayedWriter {
         if (this.#producer === asked) this.#producer = undefined
         if (code === undefined || attempts > 1 || !mayBegin) throw error
       }
-      return await store(batch, false)
+      return await store(batch, outage, false)
     }
-    return new Lane(begin, store)
+    return new Lane(begin, store, this.#router.cluster.timeoutMs)
   }
 
   async #store (connection: Connection, topic: string, topicId: string, partition: number, records: Uint8Array): Promise<Stored> {

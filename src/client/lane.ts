@@ -5,7 +5,13 @@
  * ```
  *  calls -> [ filling ] -> [ full ] -> [ full ] -> one request at a time
  * ```
+ *
+ * In an outage the time that a batch has waited counts against its timeout. Otherwise each would wait for the whole
+ * timeout of all batches before it.
  */
+import { systemClock } from '../base/clock.ts'
+import { fillingShare, hasTimeToRetry, isRetriable, type Outage } from './deadlines.ts'
+
 export interface Load<Batch, Answer> {
   readonly batch: Batch
   readonly answered: Promise<Answer>
@@ -22,16 +28,23 @@ export interface BatchLane<Batch, Answer> {
 
 interface OpenLoad<Batch, Answer> extends Load<Batch, Answer> {
   readonly resolve: (answer: Promise<Answer>) => void
+  readonly deadlineMs: number
 }
+
+type Send<Batch, Answer> = (batch: Batch, outage: Outage | undefined) => Promise<Answer>
 
 export class Lane<Batch, Answer> implements BatchLane<Batch, Answer> {
   readonly #begin: () => Batch
-  readonly #send: (batch: Batch) => Promise<Answer>
+  readonly #send: Send<Batch, Answer>
+  readonly #timeoutMs: number
   /** Those that have not left yet, the last one fills. Callers bound how much waits here. */
   readonly #loads: Array<OpenLoad<Batch, Answer>> = []
   #isSending = false
+  #filling: Load<Batch, Answer> | undefined
+  #fillingTimer: NodeJS.Timeout | undefined
 
-  constructor (begin: () => Batch, send: (batch: Batch) => Promise<Answer>) {
+  constructor (begin: () => Batch, send: Send<Batch, Answer>, timeoutMs = Infinity) {
+    this.#timeoutMs = timeoutMs
     this.#begin = begin
     this.#send = send
   }
@@ -41,31 +54,43 @@ export class Lane<Batch, Answer> implements BatchLane<Batch, Answer> {
   }
 
   get filling (): Load<Batch, Answer> {
-    return this.#loads.at(-1) ?? this.next()
+    return this.#filling ?? this.next()
   }
 
   next (): Load<Batch, Answer> {
     const { promise: answered, resolve } = Promise.withResolvers<Answer>()
     answered.catch(() => {}) // its callers hear of it
-    const load = { batch: this.#begin(), answered, resolve }
+    const load = { batch: this.#begin(), answered, resolve, deadlineMs: systemClock.monotonicMs() + this.#timeoutMs }
     this.#loads.push(load)
+    this.#stopFilling()
+    this.#filling = load
     if (!this.#isSending) {
       this.#isSending = true
       setImmediate(() => this.#sendNext())
+    } else if (this.#timeoutMs < Infinity) {
+      this.#fillingTimer = setTimeout(() => this.#stopFilling(), this.#timeoutMs * fillingShare)
     }
     return load
   }
 
-  #sendNext (): void {
+  #stopFilling (): void {
+    clearTimeout(this.#fillingTimer)
+    this.#filling = this.#fillingTimer = undefined
+  }
+
+  /** @param failure  of the batch before, if that has met an outage */
+  #sendNext (failure?: unknown): void {
     const load = this.#loads.shift()
     if (load === undefined) {
       this.#isSending = false
       return
     }
-    const answer = this.#send(load.batch)
+    if (load === this.#filling) this.#stopFilling()
+    const outage = failure === undefined ? undefined : { failure, deadlineMs: load.deadlineMs }
+    const isExpired = outage !== undefined && !hasTimeToRetry(outage.deadlineMs)
+    const answer = isExpired ? Promise.reject(failure) : this.#send(load.batch, outage)
     load.resolve(answer)
-    const next = (): void => this.#sendNext()
-    answer.then(next, next)
+    answer.then(() => this.#sendNext(), error => this.#sendNext(isRetriable(error) ? error : undefined))
   }
 }
 

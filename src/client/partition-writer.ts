@@ -25,7 +25,7 @@ import { BrokerError, checkTopic } from './broker-error.ts'
 import type { ProducerIdentity } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionError } from './connection-error.ts'
-import { beforeDeadline, brokerTimeoutMs, retryDelayMs } from './deadlines.ts'
+import { beforeDeadline, brokerTimeoutMs, fillingShare, retryDelayMs } from './deadlines.ts'
 import { tellOfRetry } from './diagnostics.ts'
 import { RingMQError } from './error.ts'
 import type { BatchLane, Load } from './lane.ts'
@@ -59,8 +59,6 @@ const underWayMax = 5
 /** Of the largest batch that a topic takes: compression can make one longer. */
 const usableShare = 0.95
 const epochMax = 32_767
-/** Messages share the deadline of their batch. In an outage each gets at least this share of the timeout. */
-const timeoutShareMin = 0.9
 /** With acks=0 there is no answer. Otherwise one without the partition says nothing about the batch. */
 const noAnswer = (acks: number): ProduceResult => ({ errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null, baseOffset: -1, recordErrors: [] })
 
@@ -115,7 +113,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   /** Whether the batch has waited so long for a leader that a new message would fail early in it. */
   #isStale ({ deadlineMs }: OpenBatch): boolean {
     if (deadlineMs === undefined || (this.#connection !== undefined && this.#failures === 0)) return false
-    return deadlineMs - systemClock.monotonicMs() < this.#router.cluster.timeoutMs * timeoutShareMin
+    return deadlineMs - systemClock.monotonicMs() < this.#router.cluster.timeoutMs * (1 - fillingShare)
   }
 
   next (): Load<BatchBuilder, BatchAnswer> {

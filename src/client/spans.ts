@@ -40,7 +40,7 @@ function load (): boolean {
     api = loadPackage<typeof Api>('@opentelemetry/api')
   } catch (error) {
     isMissing = true
-    process.emitWarning(`messages are not traced, as the package @opentelemetry/api cannot be loaded: ${(error as Error).message}`, 'RingMQWarning')
+    process.emitWarning(`messages are not traced, as ${(error as Error).message}`, 'RingMQWarning')
   }
   return !isMissing
 }

@@ -4,7 +4,7 @@ import { ErrorCode } from '../base/error-code.ts'
 import { BrokerError, topicError } from './broker-error.ts'
 import type { Cluster, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
-import { isRetriable, retrying } from './deadlines.ts'
+import { isRetriable, type Outage, retrying } from './deadlines.ts'
 
 export interface KnownTopic extends TopicInfo {
   /** Largest batch that it takes. */
@@ -103,12 +103,18 @@ export class TopicRouter {
    * @param ask        throws for an error in the answer
    * @param canRepeat  also after a connection broke, when the request may have done its work already
    */
-  async askLeader<T> (name: string, partition: number, canRepeat: boolean, ask: (connection: Connection, topic: KnownTopic) => Promise<T>): Promise<T> {
+  async askLeader<T> (
+    name: string,
+    partition: number,
+    canRepeat: boolean,
+    ask: (connection: Connection, topic: KnownTopic) => Promise<T>,
+    outage?: Outage
+  ): Promise<T> {
     let attempts = 0
     return await retrying(this.cluster.timeoutMs, async inTime => {
       const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0))
       return await inTime(ask(connection, topic))
-    }, error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error))
+    }, error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error), outage)
   }
 }
 

@@ -2,6 +2,7 @@
  * Writes messages to a topic in large batches, in order within each partition. It takes no more than fits into {@link batchesMax} batches of a
  * partition, so memory stays small however much is to be written.
  */
+import { cryptoChance } from '../base/prng.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import type { Cluster } from './cluster.ts'
 import type { RingMQError } from './error.ts'
@@ -49,7 +50,8 @@ export class TopicWriter {
   readonly #options: TopicWriterOptions
   readonly #lanes = new Map<number, Lane>()
   readonly #topic: KnownTopic
-  #sticky = 0
+  /** It starts at random, or commands that send one message each would all use the same partition. */
+  #sticky = cryptoChance.uint32()
   #failure: unknown
   #offered = 0
   #unsure = 0

@@ -158,7 +158,7 @@ t.test('wrong values are refused in words, and nothing is sent', async t => {
     [{ brokers: [] }, /^brokers: an object \(Array\) /],
     [{ brokers: ['http://a'] }, /^brokers: "http:\/\/a" is not allowed; allowed: HOST or HOST:PORT/],
     [{ broker: ['a:1'] }, /^there is no option broker; did you mean brokers\?$/],
-    [{ brokers: ['a'], timeoutMs: '5s' }, /^timeoutMs: "5s" /]
+    [{ brokers: ['a'], timeoutMs: 'soon' }, /^timeoutMs: "soon" /]
   ]
   for (const [given, message] of options) t.throws(() => new RingMQ(given as never), { code: 'INVALID_ARGUMENT', message })
   await new RingMQ({ brokers: '127.0.0.1:9092' }).close()

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { RingMQError } from '../../src/client/error.ts'
 import { Lane, Lanes } from '../../src/client/lane.ts'
 
 const turn = async (): Promise<void> => await new Promise(resolve => setImmediate(resolve))
@@ -57,4 +58,26 @@ t.test('of too many lanes those without work are dropped, and somebody is told',
   t.equal(lanes.get('t0', 0), undefined)
   t.equal(lanes.get('t0', 1), added)
   t.equal(lanes.get('busy', 3), busy)
+})
+
+t.test('in an outage a batch has only the rest of its timeout, and is not sent after it', async t => {
+  const failure = new RingMQError('TIMEOUT', 'no response', { canRetry: true })
+  const first = Promise.withResolvers<void>()
+  const sent: Array<[string, unknown]> = []
+  const lane = new Lane<string[], void>(() => [], async (batch, outage) => {
+    sent.push([batch.join(), outage?.failure])
+    if (sent.length === 1) await first.promise
+  }, 500)
+  const add = (name: string): Promise<unknown> => {
+    lane.filling.batch.push(name)
+    return lane.filling.answered.catch((error: unknown) => error)
+  }
+  const calls = [add('in flight')]
+  await new Promise(setImmediate)
+  calls.push(add('expired'))
+  await new Promise(resolve => setTimeout(resolve, 500))
+  calls.push(add('fresh'))
+  first.reject(failure)
+  t.same(await Promise.all(calls), [failure, failure, undefined])
+  t.same(sent, [['in flight', undefined], ['fresh', failure]])
 })

@@ -59,7 +59,10 @@ export class OutageProxy {
 
   #accept (client: Socket): void {
     this.accepted++
-    if (this.#state === 'away') return void client.resetAndDestroy()
+    if (this.#state === 'away') {
+      client.resetAndDestroy()
+      return
+    }
     const server = connect({ host: '127.0.0.1', port: this.targetPort, noDelay: true }).on('error', () => {})
     this.#clients.add(client.setNoDelay(true))
     client.on('data', bytes => {

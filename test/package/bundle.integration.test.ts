@@ -63,7 +63,7 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
     t.same(inputs.filter(path => !/^(<stdin>$|src\/(base|client|protocol|record)\/)/.test(path)), [], 'no broker and no package')
     t.equal(await run(file, `zstd-${format}`, 'zstd'), 'hello\n')
-    t.match(await run(file, `lz4-${format}`, 'lz4'), /^INVALID_CONFIG .*lz4-napi cannot be loaded.*beside the bundle/)
+    t.match(await run(file, `lz4-${format}`, 'lz4'), /^INVALID_CONFIG .*lz4-napi cannot be loaded: Cannot find module/)
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
     t.equal(await run(file, `lz4-${format}`, 'lz4'), 'hello\n')
   })
