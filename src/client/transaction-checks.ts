@@ -19,6 +19,7 @@ import type { Connection } from './connection.ts'
 import { ClosedError } from './connection-error.ts'
 import { retryDelayMs } from './deadlines.ts'
 import { RingMQError } from './error.ts'
+import { messageOf } from './message-feed.ts'
 import { messageIdPrefix } from './message-id.ts'
 import type { Handlers } from './open-client.ts'
 import { askOwn } from './own-api.ts'
@@ -130,10 +131,10 @@ export class TransactionChecks {
     for (const [i, { offset, ownId, attempts: checks }] of messages.entries()) {
       // The broker asks about the rest again.
       if (this.#handlers.draining.aborted) break
-      const { key, value, headers } = received[i]!
+      const { offset: _, timestamp: __, ...content } = messageOf({ topic: topic.name, partition }, received[i]!)
       const messageId = messageIdPrefix(topic.id, partition) + offset
       const transactionId = ownId!.slice(ownId!.indexOf('/') + 1)
-      const message = { topic: topic.name, partition, key, value, headers: Object.fromEntries(headers.map(({ key, value }) => [key, value])), checks }
+      const message = { ...content, checks }
       await this.#attempt(async () => {
         const state = await check(transactionId, messageId, message)
         if (state !== 'unknown') decisions.push(this.#attempt(async () => await decide(messageId, state)))

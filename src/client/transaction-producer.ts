@@ -35,6 +35,8 @@ export interface CheckedMessage {
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: Readonly<Record<string, Uint8Array | null>>
+  /** All values of the headers that are repeated, if there are any; `headers` has the last of each. */
+  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Uint8Array | null>>>
   /** How often the group was asked, this time included. */
   readonly checks: number
 }
