@@ -67,8 +67,10 @@ export function expiredSegments (segments: readonly Segment[], limits: Retention
 }
 
 /** Whether the segment that takes writes is to be closed, so that retention can reach it. */
-export function isDue (active: Segment, { segmentMs, retentionMs }: LogConfig, wallMs: number): boolean {
+export function isDue (active: Segment, { segmentMs, retentionMs, retentionBytes }: LogConfig, wallMs: number): boolean {
   const maxTimestamp = active.maxTimestamp!
+  // Elections write to idle partitions too. Where retention would keep those batches, they must not make a file a week.
+  if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
   const youngestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
   return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && youngestMs < wallMs - retentionMs)
 }

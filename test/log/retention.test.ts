@@ -1,9 +1,11 @@
 /** Retention by time where what producers say of it cannot be relied on. Files are as old as the disk's clock says. */
 import t, { type Test } from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { defaultLogConfig, Log } from '../../src/log/log.ts'
-import type { Expired } from '../../src/log/retention.ts'
+import { type Expired, isDue } from '../../src/log/retention.ts'
+import { Segment } from '../../src/log/segment.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { Codec, compress } from '../../src/record/compression.ts'
 import { lastOffsetDeltaOf, setMaxTimestamp } from '../../src/record/record-batch.ts'
@@ -98,4 +100,12 @@ t.test('a segment that is written every day ends by its age, however often the l
     await host.log.close()
   }
   t.same(starts, [...Array(16).fill(0), 9], 'it ends after a week, and is removed a week later')
+})
+
+t.test('a segment with nothing but batches of brokers ends by its age only where retention can remove it', async t => {
+  const segment = new Segment(0 as Offset, written)
+  segment.add(0 as Offset, 100, -1, 4096)
+  const ends = (retentionMs: number, retentionBytes: number): boolean =>
+    isDue(segment, { ...defaultLogConfig, retentionMs, retentionBytes }, written + 8 * day)
+  t.same([ends(-1, -1), ends(-1, 1 << 30), ends(-1, 0), ends(30 * day, -1)], [false, false, true, true])
 })
