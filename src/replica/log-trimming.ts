@@ -33,7 +33,7 @@ export interface TrimmingOptions {
 export const trimmingLimits = { snapshotBytesMin: 256 << 10 }
 /** After a burst, a quiet log is emptied at once. One that is written steadily holds up to three intervals. */
 const burstIntervals = 4
-/** Smaller logs are reviewed at most this often, because measuring the state means encoding it. */
+/** Smaller logs are reviewed at most this often for each MiB of state, because measuring it means encoding it. */
 const reviewEveryMs = 5 * 60_000
 /** A review empties files that take more than this many times the state, and more than this share of an interval. */
 const reviewFactor = 8
@@ -129,8 +129,9 @@ export class LogTrimming {
   }
 
   #maybeTakeFinal (out: Outbox, now: number): void {
-    const burstBytes = burstIntervals * this.#intervalBytes(Math.max(this.#snapshotBytes, this.#reviewed.stateBytes))
-    const isDue = this.#storedBytes > burstBytes || now - this.#reviewed.atMs >= reviewEveryMs
+    const knownBytes = Math.max(this.#snapshotBytes, this.#reviewed.stateBytes)
+    const isDue = this.#storedBytes > burstIntervals * this.#intervalBytes(knownBytes) ||
+      now - this.#reviewed.atMs >= reviewEveryMs * Math.max(1, knownBytes / 2 ** 20)
     if (!this.#isOversized && this.#needsReview && isDue) {
       const stateBytes = this.#replica.snapshot().length
       this.#reviewed = { end: this.#replica.log.logEndOffset, atMs: now, stateBytes }
