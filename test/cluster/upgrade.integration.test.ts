@@ -1,4 +1,8 @@
-/** Brokers of two versions side by side, each a process: a cluster that works all the time is upgraded, broker by broker, and never goes back. */
+/**
+ * Brokers of two versions side by side, each a process: a cluster that works all the time is upgraded, broker by
+ * broker, and never goes back. The old brokers are those of the last release. The next ones are today's, with one more
+ * version of the protocol and one more feature level, so that both are always seen to change.
+ */
 import t from 'tap'
 import { errorName } from '../../src/base/error-code.ts'
 import { featureRange, levelFeature, protocolRange } from '../../src/base/versions.ts'
@@ -7,6 +11,7 @@ import { electLeaders } from '../../src/protocol/apis/elect-leaders.ts'
 import { updateFeatures } from '../../src/protocol/apis/update-features.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'
+import { openRelease, withoutRelease } from '../compat/50de253/release.ts'
 import { Cluster } from './cluster.ts'
 import { ClusterClient } from './cluster-client.ts'
 import { Load } from './load.ts'
@@ -20,8 +25,10 @@ const partitions = 3
 const goesOnMsMax = 120_000
 const healthyMsMax = 120_000
 const nextVersion = new URL('next-version.ts', import.meta.url).href
-const [oldProtocol, nextProtocol] = [protocolRange.max, protocolRange.max + 1]
-const [oldLevel, nextLevel] = [featureRange.max, featureRange.max + 1]
+// Without the release, today's brokers are the old ones.
+const release = withoutRelease === false ? openRelease() : undefined
+const [oldProtocol, nextProtocol] = [release?.protocol ?? protocolRange.max, protocolRange.max + 1]
+const [oldLevel, nextLevel] = [release?.level ?? featureRange.max, featureRange.max + 1]
 
 /** Brokers, by index, whose next process is of the next version. */
 const isNext = new Set<number>()
@@ -33,7 +40,9 @@ const cluster = await Cluster.start({
   network: await openNetwork('plain', 3),
   folder,
   flags: ['--threads', '1', '--log-flush', 'os', '--logging-level', 'debug'],
-  each: broker => isNext.has(broker) ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${nextVersion}` } } : {}
+  each: broker => isNext.has(broker)
+    ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${nextVersion}` } }
+    : release === undefined ? {} : { root: release.root }
 })
 t.teardown(async () => await cluster.close())
 const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })

@@ -47,8 +47,8 @@ export interface Holds {
 export async function readTopic (sdk: RingMQ, topic: string, isolation: Isolation): Promise<ConsumedMessage[]> {
   await using reader = sdk.reader({ topic, isolation })
   const all: ConsumedMessage[] = []
-  for (const { index: partition, start, end } of (await sdk.admin().getTopicInfo(topic)).partitions) {
-    for (let offset = start; isolation === 'read-uncommitted' || offset < end;) {
+  for (const { index: partition, start } of (await sdk.admin().getTopicInfo(topic)).partitions) {
+    for (let offset = start; ;) {
       const { messages, nextOffset } = await reader.fetch({ partition, offset })
       all.push(...messages)
       if (nextOffset === offset) break

@@ -22,6 +22,7 @@ import {
   brokerFlags, type Clients, type Handles, type Holds, type Prefix, prefixes, readContents, readOffsets, readTopic
 } from './contents.ts'
 import { checkDueJobs, checkJobs, dayMs, slackMs } from './jobs.ts'
+import { openRelease, withoutRelease } from './release.ts'
 import { isAccepted, retryPolicy, sendInSequence } from './store.ts'
 
 t.setTimeout(600_000)
@@ -193,26 +194,41 @@ function check (t: Test, checks: Checks, clients: Omit<Copy, 'prefix' | 'handles
   }
 }
 
-for (const [name, brokers] of [['one', 1], ['three', 3]] as const) {
-  t.test(`what ${name} stored`, async t => {
-    const stored = join(import.meta.dirname, 'stored')
-    const holds = JSON.parse(readFileSync(join(stored, `${name}.json`), 'utf8')) as Holds
-    const folder = await temporaryFolder(t)
-    execFileSync('tar', ['-xzf', join(stored, `${name}.tar.gz`), '--no-same-owner', '-m', '-C', folder])
-    let env = setDate(holds.writtenAtMs + 60_000)
-    const network = await openNetwork('plain', brokers)
-    const cluster = await Cluster.prepare({ network, folder, flags: brokerFlags, each: () => ({ env }) })
-    t.teardown(async () => await cluster.close())
-
-    await t.test('a minute later', async t => {
-      const clients = await connect(t, cluster)
-      t.strictSame(await readContents(clients, holds.handles), holds.contents, 'all is as the release saw it')
-      check(t, atOnce, clients, holds)
-    })
-    for (const { exit } of await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.stop(index)))) {
-      t.equal(exit.code, 0)
-    }
-    env = setDate(holds.writtenAtMs + 2 * dayMs)
-    await t.test('two days later', async t => check(t, twoDaysLater, await connect(t, cluster), holds))
+/**
+ * Runs brokers on stored folders, first at the date of the writing and then two days later.
+ * @param roots  for each of the two runs, the checkouts of the brokers that are not today's, by index
+ */
+async function open (t: Test, name: 'one' | 'three', roots: readonly [string[], string[]] = [[], []]): Promise<void> {
+  const stored = join(import.meta.dirname, 'stored')
+  const holds = JSON.parse(readFileSync(join(stored, `${name}.json`), 'utf8')) as Holds
+  const folder = await temporaryFolder(t)
+  execFileSync('tar', ['-xzf', join(stored, `${name}.tar.gz`), '--no-same-owner', '-m', '-C', folder])
+  let run = { env: setDate(holds.writtenAtMs + 60_000), roots: roots[0] }
+  const cluster = await Cluster.prepare({
+    network: await openNetwork('plain', name === 'one' ? 1 : 3),
+    folder,
+    flags: brokerFlags,
+    each: index => ({ env: run.env, ...index < run.roots.length ? { root: run.roots[index]! } : {} })
   })
+  t.teardown(async () => await cluster.close())
+
+  await t.test('a minute later', async t => {
+    const clients = await connect(t, cluster)
+    t.strictSame(await readContents(clients, holds.handles), holds.contents, 'all is as the release saw it')
+    check(t, atOnce, clients, holds)
+  })
+  for (const { exit } of await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.stop(index)))) {
+    t.equal(exit.code, 0)
+  }
+  run = { env: setDate(holds.writtenAtMs + 2 * dayMs), roots: roots[1] }
+  await t.test('two days later', async t => check(t, twoDaysLater, await connect(t, cluster), holds))
 }
+
+t.test('what one broker stored', async t => await open(t, 'one'))
+
+t.test('what three brokers stored', async t => await open(t, 'three'))
+
+t.test('two of three brokers are upgraded, and go back to the release', { skip: withoutRelease }, async t => {
+  const { root } = openRelease()
+  await open(t, 'three', [[root], [root, root, root]])
+})
