@@ -143,14 +143,16 @@ export class PartitionFactory {
 
   /**
    * @param fresh  it has not run before in this process
+   * @param config  the topic's settings as this thread knows them. After a move or a restart those of the spec may be
+   *                outdated, and the state is rebuilt by them: without `ringmq.dedup`, known messages would be dropped
    * @throws Error  too few file descriptors are free
    */
-  async make (spec: PartitionSpec, fresh: boolean): Promise<Actor> {
+  async make (spec: PartitionSpec, fresh: boolean, config = spec.config): Promise<Actor> {
     const { descriptors } = this.#options
     const shortage = descriptors?.shortageFor(++this.#begun, descriptors.keptLast)
     try {
       if (shortage !== undefined) throw new Error(shortage)
-      return await this.#make(spec, fresh)
+      return await this.#make(fresh ? spec : { ...spec, config }, fresh)
     } finally {
       this.#begun--
     }

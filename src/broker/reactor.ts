@@ -201,7 +201,8 @@ class Reactor {
           warn: (fields, text) => this.#logger.warn(fields, text)
         })),
         wheel: async () => (this.#wheel = this.#makeWheel()),
-        partition: async (spec: PartitionSpec, { fresh }: ActorContext) => await this.#partitions.make(spec, fresh)
+        partition: async (spec: PartitionSpec, { fresh }: ActorContext) =>
+          await this.#partitions.make(spec, fresh, this.#network?.metadata.byId(spec.topicId)?.config)
       },
       onEvent: logRuntimeEvents(this.#logger, this.#metrics),
       stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),
