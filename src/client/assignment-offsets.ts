@@ -11,15 +11,15 @@ export interface AssignmentOffsetsOptions {
 }
 
 export class AssignmentOffsets {
+  /** Until it is aborted, commits wait out an outage, so that finished work is not done again. */
+  readonly giveUp: AbortSignal
   /** Where partitions go on after a `pause` or `seek`, if the program commits. */
   readonly #positions = new Map<string, NextOffset>()
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
   readonly #generation: Generation
   readonly #options: AssignmentOffsetsOptions
-  readonly #giveUp: AbortSignal
   #finished = new FinishedOffsets()
 
-  /** @param giveUp  until then commits wait out an outage, so that finished work is not done again */
   constructor (
     member: Pick<GroupMember, 'commit' | 'offsets'>,
     generation: Generation,
@@ -29,7 +29,7 @@ export class AssignmentOffsets {
     this.#member = member
     this.#generation = generation
     this.#options = options
-    this.#giveUp = giveUp
+    this.giveUp = giveUp
   }
 
   get finished (): FinishedOffsets {
@@ -59,7 +59,7 @@ export class AssignmentOffsets {
     const { commits, onError } = this.#options
     if (!commits) for (const next of offsets) this.#positions.set(partitionName(next), next)
     else if (offsets.length > 0) {
-      await outlastOutage(async () => await this.#member.commit(this.#generation, offsets), onError, this.#giveUp)
+      await outlastOutage(async () => await this.#member.commit(this.#generation, offsets), onError, this.giveUp)
     }
   }
 

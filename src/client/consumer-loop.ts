@@ -166,7 +166,8 @@ export class ConsumerLoop {
     if (starts === undefined) return
     // What waits at the brokers for messages holds up no other request there.
     const cluster = this.#router.cluster.apart(fetchAnswerMs)
-    const feed = new MessageFeed(cluster, starts, { isolation, onLoss: onError, topicIds: generation.topicIds }, offsets.finished)
+    const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds: generation.topicIds }
+    const feed = new MessageFeed(cluster, starts, feedOptions, offsets.finished)
     const [failed, interrupted] = [new AbortController(), new AbortController()]
     const context = { signal: AbortSignal.any([until, failed.signal]), abandoned: AbortSignal.any([generation.lost, expired]) }
     const over = AbortSignal.any([context.signal, interrupted.signal])

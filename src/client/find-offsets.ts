@@ -1,7 +1,8 @@
 /** Where in partitions something begins. */
-import { BrokerError } from './broker-error.ts'
-import { type Cluster, retrying } from './cluster.ts'
+import type { Cluster } from './cluster.ts'
+import { retrying } from './deadlines.ts'
 import type { Isolation } from './isolation.ts'
+import { isOutage } from './patience.ts'
 
 /** `time`: the first message from then on, in milliseconds since 1970; where there is none yet, the next one. */
 export type Place = 'earliest' | 'latest' | { readonly time: number }
@@ -9,7 +10,7 @@ export type Place = 'earliest' | 'latest' | { readonly time: number }
 /** As ListOffsets has them. */
 const [firstOffset, endOffset] = [-2, -1]
 
-/** By partition. If a leader has just changed, asks again within the timeout. */
+/** By partition. If a leader has just changed or brokers are away, asks again within the timeout. */
 export async function findOffsets (cluster: Cluster, topic: string, partitions: readonly number[], place: Place, isolation: Isolation): Promise<Map<number, number>> {
   return await retrying(cluster.timeoutMs, async () => {
     const info = (await cluster.topics([topic]))[0]!
@@ -18,5 +19,5 @@ export async function findOffsets (cluster: Cluster, topic: string, partitions: 
     // The ends were asked for first: so no message that comes meanwhile is passed over.
     for (const [partition, offset] of await cluster.offsetsAt(info, partitions, place.time, isolation)) if (offset >= 0) offsets.set(partition, offset)
     return offsets
-  }, error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+  }, isOutage)
 }

@@ -14,12 +14,14 @@ import { systemClock } from '../base/clock.ts'
 import { ErrorCode } from '../base/error-code.ts'
 import type { AssignedPartition } from './assignment.ts'
 import { BrokerError, check } from './broker-error.ts'
-import { type Cluster, retrying, type TopicInfo } from './cluster.ts'
+import type { Cluster, TopicInfo } from './cluster.ts'
+import { retryDelayMs, retrying } from './deadlines.ts'
 import { ConnectionError } from './connection-error.ts'
 import { RingMQError } from './error.ts'
 import type { Isolation } from './isolation.ts'
 import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
-import { idOf, idsOf, type TopicIds } from './topic-ids.ts'
+import { isOutage } from './patience.ts'
+import { idOf, type TopicIds } from './topic-ids.ts'
 import { type FetchedPartition, fetchTopics } from './wire.ts'
 
 export interface PartitionStart extends AssignedPartition {
@@ -42,6 +44,8 @@ export interface Source extends AssignedPartition {
   leader: Leader | undefined
   /** Since when every request for it fails. */
   failingSinceMs: number | undefined
+  /** Consecutive failures, for the back-off. */
+  failures: number
 }
 
 interface Leader {
@@ -67,6 +71,11 @@ export interface FetcherOptions {
    * Without it either ends the reading.
    */
   readonly onLoss?: ((error: RingMQError) => void) | undefined
+  /**
+   * Told once in each `timeoutMs` while a partition cannot be read because brokers are away; the reading goes on. Without
+   * it the reading ends then.
+   */
+  readonly onOutage?: ((error: unknown) => void) | undefined
   /** The topics that the offsets belong to. Another one of the same name is not read, and ends the reading. */
   readonly topicIds?: TopicIds | undefined
 }
@@ -84,8 +93,6 @@ const aheadBytesMax = 4 * 2 ** 20
 /** What all partitions share: one that is paused keeps a few times its part. */
 const sharedBytes = 64 * 2 ** 20
 const [partBytesMin, partBytesMax] = [64 * 2 ** 10, 4 * 2 ** 20]
-/** Before the leaders are looked for again: an election takes a while. */
-const movePauseMs = 100
 /** Before a topic that was deleted is looked for again. */
 const absencePauseMs = 1000
 
@@ -100,6 +107,7 @@ export class PartitionFetcher {
   readonly #lost = new Set<Source>()
   readonly #absent = new Set<string>()
   #isFinding = false
+  #reportedAtMs = -Infinity
   /** At hand, in the order in which they came. */
   #chunks: Chunk[] = []
   #failure: { readonly error: unknown } | undefined
@@ -118,11 +126,6 @@ export class PartitionFetcher {
     return [...this.#sources.values()]
   }
 
-  /** Of the topics that it has found so far. */
-  get topicIds (): TopicIds {
-    return idsOf([...this.#topics.values()])
-  }
-
   /** Reads one more partition. */
   add (start: PartitionStart): void {
     this.#add(start)
@@ -131,7 +134,7 @@ export class PartitionFetcher {
 
   #add (start: PartitionStart): void {
     const { topic, partition, from, end = Infinity } = start
-    const source = { topic, partition, end, position: from, next: from, isPaused: false, bytes: 0, leader: undefined, failingSinceMs: undefined }
+    const source = { topic, partition, end, position: from, next: from, isPaused: false, bytes: 0, leader: undefined, failingSinceMs: undefined, failures: 0 }
     this.#sources.set(nameOf(start), source)
     this.#lost.add(source)
   }
@@ -197,18 +200,38 @@ export class PartitionFetcher {
       while (this.#lost.size > 0 && !this.#isClosed) {
         const names = [...new Set(Array.from(this.#lost, ({ topic }) => topic))]
         const topics = await retrying(this.#cluster.timeoutMs, async () => await this.#topicsOf(names), error => error instanceof ConnectionError)
+          .catch(error => this.#outlast(error))
+        if (topics === undefined) {
+          await setTimeout(absencePauseMs)
+          continue
+        }
         for (const topic of topics) this.#learn(topic)
         const found = new Set(topics.map(({ name }) => name))
         for (const source of this.#lost) if (found.has(source.topic)) this.#settle(source)
         for (const leader of this.#leaders.values()) this.#readFrom(leader)
         for (const name of names) this.#noteAbsence(name, !found.has(name))
-        if (this.#lost.size > 0) await setTimeout(found.size > 0 ? movePauseMs : absencePauseMs)
+        if (this.#lost.size > 0) await setTimeout(found.size > 0 ? this.#backOffMs() : absencePauseMs)
       }
     } catch (error) {
       this.fail(error)
     } finally {
       this.#isFinding = false
     }
+  }
+
+  /** Before the leaders are looked for again. The partition that has failed least often decides. */
+  #backOffMs (): number {
+    return retryDelayMs(this.#lost.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity))
+  }
+
+  /** Reports a failure that has lasted for the timeout. @throws the error, if it ends the reading */
+  #outlast (error: unknown): undefined {
+    const { onOutage } = this.#options
+    if (onOutage === undefined || !isOutage(error)) throw error
+    const nowMs = systemClock.monotonicMs()
+    if (this.#isClosed || nowMs - this.#reportedAtMs < this.#cluster.timeoutMs) return
+    this.#reportedAtMs = nowMs
+    onOutage(error)
   }
 
   async #topicsOf (names: readonly string[]): Promise<TopicInfo[]> {
@@ -251,7 +274,8 @@ export class PartitionFetcher {
   #lose (source: Source, error: unknown): void {
     const nowMs = systemClock.monotonicMs()
     source.failingSinceMs ??= nowMs
-    if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) throw error
+    if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#outlast(error)
+    source.failures++
     source.leader?.sources.delete(source)
     source.leader = undefined
     this.#lost.add(source)
@@ -292,7 +316,7 @@ export class PartitionFetcher {
       if (!(error instanceof RingMQError) || !error.canRetry) throw error
       for (const source of wanted) this.#lose(source, error)
     }
-    if (this.#lost.size > 0) setTimeout(movePauseMs).then(async () => await this.#findLeaders())
+    if (this.#lost.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
   }
 
   #take (source: Source, { errorCode, records }: FetchedPartition): void {
@@ -304,6 +328,7 @@ export class PartitionFetcher {
       return this.#lose(source, error)
     }
     source.failingSinceMs = undefined
+    source.failures = 0
     const end = endOf(records, offset)
     if (end === offset) return
     // A copy, so that a partition that is paused does not keep the answer to all.

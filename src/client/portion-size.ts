@@ -1,12 +1,11 @@
 /**
- * Shrinks portions whose handler took so long that its work was lost, and lets them grow again. Otherwise the same
- * portion would come again and run out of time again, for ever.
+ * Goes back to portions of one message when a handler took so long that its work was lost, and doubles them while
+ * that is safe. Otherwise the same portion would come again and run out of time again, for ever.
  */
 import { systemClock } from '../base/clock.ts'
 
-const shrinkFactor = 8
 /** A handler whose time does not depend on the size of its portion is never fast, and must get its size back too. */
-const slowSuccessesMax = 32
+const slowSuccessesMax = 16
 
 export class PortionSize {
   readonly #messagesMax: number
@@ -35,9 +34,9 @@ export class PortionSize {
     this.#successes = 0
   }
 
-  lost (count: number): void {
+  lost (): void {
     if (!this.#wasSlow()) return
-    this.#size = Math.max(1, Math.floor(count / shrinkFactor))
+    this.#size = 1
     this.#successes = 0
   }
 

@@ -53,7 +53,7 @@ export class PortionWork implements ReadingWork {
       const outcome = await unlessAborted(expired, async () => await this.#work(messages, { ...context, commit }))
       if (outcome !== notDone) await offsets.advance(next)
     } catch (error) {
-      if (context.abandoned.aborted || isGenerationError(error)) this.#size.lost(messages.length)
+      if (context.abandoned.aborted || isGenerationError(error)) this.#size.lost()
       throw error
     }
     this.#size.succeeded(messages.length)

@@ -10,6 +10,7 @@ import type { OpenClient } from './open-client.ts'
 import type { Place } from './find-offsets.ts'
 import { iterate } from './iterate.ts'
 import { outlastOutage } from './patience.ts'
+import type { Runs } from './runs.ts'
 import { untilAborted } from './timers.ts'
 import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
 
@@ -59,13 +60,14 @@ const usualFetchBytes = 2 ** 20
 export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<ConsumedMessage<Key, Value>> {
   readonly #options: TopicReadingOptions
   readonly #deserializer: Deserializer<Key, Value>
+  readonly #clientRuns: Runs
   readonly #load: () => Promise<OpenClient>
   readonly #closed = new AbortController()
   #client: Promise<OpenClient> | undefined
   #reading: Promise<TopicReading> | undefined
 
   /** Programs get theirs from `client.reader()`. @internal */
-  constructor (options: ReaderOptions<Key, Value>, load: () => Promise<OpenClient>) {
+  constructor (options: ReaderOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
@@ -85,6 +87,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       signal: this.#closed.signal
     }
     this.#deserializer = new Deserializer(options.deserializers)
+    this.#clientRuns = clientRuns
     this.#load = load
   }
 
@@ -114,17 +117,45 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
   [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
     const left = new AbortController()
     let stop: AbortSignal | undefined
+    /** As the signal, which costs more than a message to ask. */
+    let isStopped = false
     let reading: TopicReading | undefined
+    let endRun: (() => void) | undefined
+    const next = async (): Promise<ConsumedMessage | undefined> => {
+      // A loop within a handler is a part of that handler's work, and must not end early.
+      const { draining, isWithinHandler } = this.#clientRuns
+      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun()
+      if (stop === undefined) {
+        const { admission } = await this.#open()
+        stop = AbortSignal.any([left.signal, this.#closed.signal, isWithinHandler ? admission.closing : draining])
+        stop.addEventListener('abort', () => { isStopped = true }, { once: true })
+      }
+      if (stop.aborted) return undefined
+      reading ??= await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
+      return await reading?.next(stop)
+    }
     return iterate({
-      ready: () => left.signal.aborted ? undefined : reading?.ready(),
+      ready: () => isStopped ? undefined : reading?.ready(),
       next: async () => {
-        stop ??= AbortSignal.any([left.signal, this.#closed.signal, (await this.#open()).admission.closing])
-        if (stop.aborted) return undefined
-        reading ??= await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
-        return await reading?.next(stop)
+        let message: ConsumedMessage | undefined
+        try {
+          return (message = await next())
+        } finally {
+          if (message === undefined) endRun?.()
+        }
       },
-      leave: async () => left.abort()
+      leave: async () => {
+        left.abort()
+        endRun?.()
+      }
     }, message => this.#deserializer.one(message))
+  }
+
+  /** Lets the client's `close` wait for the body of a loop. @returns a function that ends this */
+  #beginRun (): () => void {
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>()
+    this.#clientRuns.run(async () => await untilAborted(ended, this.#closed.signal), { pulled: { graceMs: 0, end } })
+    return end
   }
 
   /**

@@ -139,7 +139,7 @@ export class RingMQ {
    * @example for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
    */
   reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
-    return new Reader(options, async () => await this.#open())
+    return new Reader(options, this.#runs, async () => await this.#open())
   }
 
   /**

@@ -43,11 +43,15 @@ export interface RunOptions {
 
 interface Run {
   readonly ended: Promise<void>
-  readonly pulled: PulledRun | undefined
+  readonly pulled?: PulledRun | undefined
+  /** It ends soon after the timeout of a `close`, whatever its handlers do. */
+  readonly expires: boolean
 }
 
 /** After the timeout of a `close`, a run has this long to commit its finished work and leave its group. */
 const lastRequestsMs = 500
+/** A client, unlike a consumer, is mostly closed from outside the program's loop, which may be sending right then. */
+const clientGraceMsMin = 2000
 /** A run that lasts this long after one of its own handlers called `close` is taken to be waiting for that call. */
 const ownHandlerMs = 500
 /** The same for a loop over messages, where a call from within cannot be told from any other. */
@@ -76,7 +80,7 @@ export class Runs {
         await after?.drain()
       },
       release: async () => {
-        await this.#ended()
+        await Promise.all([...this.#runs].filter(({ expires }) => expires).map(({ ended }) => ended))
         await after?.release?.()
       }
     })
@@ -92,6 +96,11 @@ export class Runs {
     return this.#lifecycle.state !== 'running' && this.#runs.size === 0
   }
 
+  /** True if the caller is a handler that `close` waits for. */
+  get isWithinHandler (): boolean {
+    return this.#callers().length > 0
+  }
+
   /** Runs a consumer until it is told to stop. @throws RingMQError  CLOSED, and what `consume` throws */
   async run (consume: (signals: RunSignals) => Promise<void>, { signal, pulled }: RunOptions): Promise<void> {
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
@@ -100,7 +109,7 @@ export class Runs {
     const stop = AbortSignal.any([...owners.map(owner => owner.#lifecycle.draining), ...signal ? [signal] : []])
     const expired = AbortSignal.any(owners.map(owner => owner.#lifecycle.expired))
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    const run = { ended, pulled }
+    const run = { ended, pulled, expires: true }
     for (const owner of owners) owner.#runs.add(run)
     try {
       const consuming = callers.run([...this.#callers(), run], consume, { stop, expired })
@@ -122,13 +131,14 @@ export class Runs {
     const outer = this.#callers()
     if (!this.#takesHandlers && outer.length === 0) throw new RingMQError('CLOSED', `the ${this.#name} was closed`)
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    const run = { ended, pulled: undefined }
+    const run = { ended, expires: false }
     this.#runs.add(run)
-    const result = callers.run([...outer, run], async () => await handler())
-    await untilAborted(result, this.#lifecycle.expired).catch(() => {}) // the caller gets the error from `result`
-    this.#runs.delete(run)
-    end()
-    return await result
+    try {
+      return await callers.run([...outer, run], handler)
+    } finally {
+      this.#runs.delete(run)
+      end()
+    }
   }
 
   /** Refuses new handlers except within running ones, and resolves when all have ended. */
@@ -142,11 +152,12 @@ export class Runs {
     const timeoutMs = timeoutOf(options)
     const own = this.#callers()
     const closed = this.#lifecycle.close(timeoutMs)
-    const waitsForCaller = Array.from(this.#runs, async run => {
+    const waitsForCaller = [...this.#runs].flatMap(run => {
       const pulled = timeoutMs === Infinity ? run.pulled : undefined
-      if (pulled !== undefined) run.ended.then(startTimer(pulled.graceMs, pulled.end))
-      const waitMs = own.includes(run) ? ownHandlerMs : pulled === undefined ? Infinity : ownLoopMs
-      if (await endsWithin(run.ended, waitMs)) await closed
+      const graceMsMin = this.#parent === undefined ? clientGraceMsMin : 0
+      if (pulled !== undefined) run.ended.then(startTimer(Math.max(pulled.graceMs, graceMsMin), pulled.end))
+      if (pulled === undefined && !own.includes(run)) return []
+      return endsWithin(run.ended, own.includes(run) ? ownHandlerMs : ownLoopMs).then(async hasEnded => hasEnded && await closed)
     })
     await Promise.race([closed, ...waitsForCaller])
   }

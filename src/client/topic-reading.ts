@@ -10,8 +10,6 @@ import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from './isolation.ts'
 import { type ConsumedMessage, MessageFeed, messageOf } from './message-feed.ts'
 import { fetchAnswerMs, offsetGone } from './partition-fetcher.ts'
-import { isOutage, outlastOutage } from './patience.ts'
-import type { TopicIds } from './topic-ids.ts'
 import { addedPartitions } from './topic-reader.ts'
 import type { TopicRouter } from './topic-router.ts'
 import { fetchBatches } from './wire.ts'
@@ -37,8 +35,6 @@ export class TopicReading {
   readonly #options: TopicReadingOptions
   readonly #stop: AbortSignal
   readonly #turns = new EventLoopTurns()
-  /** Kept through an outage, in which the topic may be replaced by one that the offsets do not belong to. */
-  #topicIds: TopicIds | undefined
   /** Where each partition goes on with the next feed. */
   readonly #offsets = new Map<number, number>()
   readonly #paused = new Set<number>()
@@ -85,9 +81,9 @@ export class TopicReading {
 
   #feed (): MessageFeed {
     if (this.#open === undefined) {
-      const { topic, isolation } = this.#options
+      const { topic, isolation, onError } = this.#options
       const cluster = this.#router.cluster.apart(fetchAnswerMs)
-      const feed = new MessageFeed(cluster, Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })), { isolation, topicIds: this.#topicIds })
+      const feed = new MessageFeed(cluster, Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })), { isolation, onOutage: onError })
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }
     }
@@ -96,7 +92,6 @@ export class TopicReading {
 
   /** Notes where the partitions are, and ends the feed. Whoever waits for it goes on with the next one. */
   #rest (): void {
-    this.#topicIds = undefined
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open
     for (const { partition, position } of feed.sources) if (position !== undefined) this.#offsets.set(partition, position)
@@ -121,22 +116,16 @@ export class TopicReading {
    */
   async next (until: AbortSignal): Promise<ConsumedMessage | undefined> {
     if (this.#turns.isDue()) await this.#turns.next()
-    return await outlastOutage(async () => await this.#arrival(until), this.#options.onError, until)
-  }
-
-  async #arrival (stop: AbortSignal): Promise<ConsumedMessage | undefined> {
-    while (!stop.aborted) {
+    while (!until.aborted) {
       const feed = this.#feed()
       try {
         const message = feed.next()
         if (message !== undefined) return message
       } catch (error) {
-        const topicIds = feed.topicIds.size > 0 ? feed.topicIds : this.#topicIds
         this.#rest()
-        if (isOutage(error)) this.#topicIds = topicIds
         throw error
       }
-      await feed.arrival(stop)
+      await feed.arrival(until)
     }
     return undefined
   }

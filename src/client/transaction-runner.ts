@@ -72,10 +72,12 @@ export class TransactionRunner {
     }, this.#transactionMs)
     // After the timeout of a `close` the transaction cannot be committed, and its timer must not keep the process alive.
     const { closed } = this.#router.cluster
-    const abandon = (): void => deadline.abort(closed.reason)
-    if (closed.aborted) abandon()
-    closed.addEventListener('abort', abandon)
-    const end = signal === undefined ? deadline.signal : AbortSignal.any([deadline.signal, signal])
+    // AbortSignal.any would keep each transaction's signal alive for as long as a listener of the work is on it.
+    const causes = signal === undefined ? [closed] : [closed, signal]
+    const abandon = (): void => deadline.abort(causes.find(({ aborted }) => aborted)!.reason)
+    if (causes.some(({ aborted }) => aborted)) abandon()
+    for (const cause of causes) cause.addEventListener('abort', abandon)
+    const end = deadline.signal
     const transaction = new OpenTransaction(this.#router, this.#admission, this.#settings, session, identity, end)
     const state = { isOpen: true }
     try {
@@ -95,7 +97,7 @@ export class TransactionRunner {
     } finally {
       state.isOpen = false
       clearTimeout(timer)
-      closed.removeEventListener('abort', abandon)
+      for (const cause of causes) cause.removeEventListener('abort', abandon)
     }
   }
 

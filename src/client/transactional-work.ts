@@ -46,7 +46,7 @@ export class TransactionalWork implements ReadingWork {
       const isLate = deadline?.aborted === true && error === deadline.reason
       // After a blocked event loop, the brokers' timeout can come before the timer of this process.
       const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
-      if (isLate || isAborted || isGenerationError(error)) this.#size.lost(messages.length)
+      if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
       // The time may have gone by in waiting for brokers.
       throw isLate ? new PassingFailure(error) : error
     }

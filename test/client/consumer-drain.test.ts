@@ -26,6 +26,24 @@ for (const kind of ['forEach', 'retrying']) {
   })
 }
 
+t.test('a failure behind an unfinished message is stored at a stop, once', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, ['a:slow', 'b:bad', 'c:good'])
+  const seen: string[] = []
+  for (const isLast of [false, true]) {
+    const consumer = client.retryingConsumer({ ...group, retry: { maxRetries: 0 } })
+    const running = consumer.run(async ({ key }, { signal }) => {
+      seen.push(String(key))
+      if (String(key) === 'b') throw new Error('bad')
+      if (String(key) === 'a' && !isLast) await once(signal, 'abort').then(() => signal.throwIfAborted())
+    }, { concurrency: 2 })
+    await until(() => seen.length >= (isLast ? 4 : 3))
+    await Promise.all([consumer.close(), running])
+    t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), { length: 1, 0: { offset: 1 } })
+  }
+  t.same([seen, await committedBy(raw)], [['a', 'b', 'c', 'a'], [3]])
+})
+
 t.test('stops that interrupt the same message again and again make no dead letter of it', async t => {
   const { client, raw } = await openNumbers(t)
   await put(raw, ['slow'])
@@ -68,5 +86,5 @@ t.test('a portion that is too much for a transaction comes again in smaller ones
   })
   await until(async () => (await committedBy(raw))[0] === 16)
   await Promise.all([consumer.close(), running])
-  t.same(portions.slice(0, 2), [numbers(16), ['0', '1']])
+  t.same(portions.slice(0, 2), [numbers(16), ['0']])
 })

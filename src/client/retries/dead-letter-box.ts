@@ -10,12 +10,15 @@
  */
 import { ErrorCode } from '../../base/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
+import { unlessAborted } from '../arguments.ts'
 import { BrokerError, check } from '../broker-error.ts'
 import type { OffsetRange } from '../cluster.ts'
+import { retrying } from '../deadlines.ts'
 import { RingMQError } from '../error.ts'
 import { type ConsumedMessage, messageOf } from '../message-feed.ts'
 import type { MessageToSend } from '../message-to-send.ts'
 import type { OpenClient } from '../open-client.ts'
+import { isOutage } from '../patience.ts'
 import { endOf, messagesIn, readBatches } from '../topic-reader.ts'
 import type { TransactionRunner } from '../transaction-runner.ts'
 import { type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
@@ -45,18 +48,18 @@ export class DeadLetterBox {
 
   /** The letters that nobody has settled, in order within each partition. */
   async * letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
-    const ranges = await this.#ranges()
+    const ranges = await unlessAborted(signal, async () => await this.#ranges())
     if (ranges === undefined) return
-    await checkDeadLetters(this.#client.router.cluster, this.#names)
+    await this.#ask(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
     for await (const message of this.#open(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)) yield letterOf(message)
   }
 
   /** @returns how many letters were settled */
   async settle (settlement: Settlement, isChosen: Choice, signal: AbortSignal = never): Promise<number> {
     const { router, runTransactions } = this.#client
-    if (await this.#ranges() === undefined) return 0
-    await checkDeadLetters(router.cluster, this.#names)
-    const isReady = settlement === 'drop' || (await router.cluster.existingTopics([this.#names.retries])).length > 0
+    if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
+    await this.#ask(async () => await checkDeadLetters(router.cluster, this.#names))
+    const isReady = settlement === 'drop' || (await this.#ask(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
     if (!isReady) await openRetryTopics(router, this.#names)
     const transactions = runTransactions({ transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`, transactionMs }, failureSettings)
     // From now on nobody else can commit anything with this id, and what was committed before can be read.
@@ -87,8 +90,15 @@ export class DeadLetterBox {
   async #ranges (): Promise<Ranges | undefined> {
     const { cluster } = this.#client.router
     const { deadLetters } = this.#names
-    if ((await cluster.existingTopics([deadLetters])).length === 0) return undefined
-    return (await cluster.topicWithOffsets(deadLetters, ({ partitions }) => partitions.map(({ index }) => index), 'read-committed')).offsets
+    return await this.#ask(async () => {
+      if ((await cluster.existingTopics([deadLetters])).length === 0) return undefined
+      return (await cluster.topicWithOffsets(deadLetters, ({ partitions }) => partitions.map(({ index }) => index), 'read-committed')).offsets
+    })
+  }
+
+  /** Repeats a lookup while brokers are away, within the client's timeout. */
+  async #ask<T> (lookUp: () => Promise<T>): Promise<T> {
+    return await retrying(this.#client.router.cluster.timeoutMs, async inTime => await inTime(lookUp()), isOutage)
   }
 
   async * #open (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {

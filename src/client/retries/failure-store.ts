@@ -17,6 +17,8 @@ import { makeRoomFor, openRetryTopics } from './retry-topics.ts'
 export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
+  /** Some failures lie behind the offset, so the committed offset does not tell whether they are stored. */
+  hasLaterFailures?: boolean
 }
 
 /** Compressed messages can unpack to more than a client lets wait for responses. */

@@ -4,7 +4,8 @@
  * They are ordinary topics, which somebody may have made before, deleted or changed. So they are looked at when a consumer starts, and again after each
  * failure to write to them.
  */
-import { type Cluster, retrying } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
+import { retrying } from '../deadlines.ts'
 import type { ProduceMessage } from '../arguments.ts'
 import { RingMQError } from '../error.ts'
 import { producerSettings } from '../producer-options.ts'

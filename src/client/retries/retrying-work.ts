@@ -26,7 +26,7 @@ import { RingMQError } from '../error.ts'
 import { partitionName } from '../finished-offsets.ts'
 import { isGenerationError } from '../group-member.ts'
 import type { ConsumedMessage, Portion } from '../message-feed.ts'
-import { isFinal, pauseAfter } from '../patience.ts'
+import { isFinal, isOutage, pauseAfter } from '../patience.ts'
 import { sleep, untilAborted } from '../timers.ts'
 import { InputDeletedError } from '../topic-ids.ts'
 import type { NextOffset } from '../transaction-session.ts'
@@ -187,7 +187,7 @@ export class RetryingWork implements ReadingWork {
       this.#outcomes.delete(message)
       if (gap !== undefined) {
         offsets.finished.add(message)
-        note(done, gap, failure)
+        note(done, gap, failure).hasLaterFailures ||= failure !== undefined
       } else if (failure !== undefined && this.#isTriedInPlace(failure)) {
         // The commit also tells that this message did not end the process.
         note(done, { topic, partition, offset })
@@ -229,22 +229,29 @@ export class RetryingWork implements ReadingWork {
     try {
       await this.#options.store.store(progress, generation, member)
     } catch (error) {
-      if (over.aborted || endsReading(error)) throw error
+      if (!this.#mayStoreLater(error) || progress.some(({ hasLaterFailures }) => hasLaterFailures)) throw error
       // Each by itself: most may go on at once.
-      for (const each of progress) this.#stand(each.next, this.#storeLater(each))
+      if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
+      else for (const each of progress) this.#stand(each.next, this.#storeLater(each))
     }
   }
 
+  /** When the reading is over, only an outage is waited out: others may be waiting for the partitions. */
+  #mayStoreLater (error: unknown): boolean {
+    const { over, offsets } = this.#reading
+    return !endsReading(error) && (!over.aborted || (isOutage(error) && !offsets.giveUp.aborted))
+  }
+
   async #storeLater (progress: Progress): Promise<void> {
-    const { over, generation, member } = this.#reading
-    for (let failures = 1; !over.aborted; failures++) {
+    const { over, offsets, generation, member } = this.#reading
+    for (let failures = 1; ; failures++) {
       try {
         return await this.#options.store.store([progress], generation, member, true)
       } catch (error) {
-        if (endsReading(error)) throw error
+        if (!this.#mayStoreLater(error)) throw error
         this.#options.onError(heldUp(error, progress))
       }
-      await pauseAfter(failures, over)
+      await pauseAfter(failures, over.aborted ? offsets.giveUp : over)
     }
   }
 
@@ -292,12 +299,13 @@ async function inLanes<T> (items: readonly T[], laneOf: (item: T) => string, lan
 /** The same progress cannot be stored later either. */
 const endsReading = (error: unknown): boolean => isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
 
-function note (done: Map<string, Progress>, next: NextOffset, failure?: Failure): void {
+function note (done: Map<string, Progress>, next: NextOffset, failure?: Failure): Progress {
   const name = partitionName(next)
   const progress = done.get(name) ?? { next, failures: [] }
   done.set(name, progress)
   progress.next = next
   if (failure !== undefined) progress.failures.push(failure)
+  return progress
 }
 
 function heldUp (error: unknown, { next, failures }: Progress): unknown {

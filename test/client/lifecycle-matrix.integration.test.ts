@@ -1,0 +1,278 @@
+/**
+ * Every way to consume against every event of its life, with real brokers and sockets: the table in docs/sdk.md.
+ * In most cells `a` is done, the handler of `b` is running when the event comes, and `c` is fetched but not begun.
+ */
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import type { DeadLetters } from '../../src/index.ts'
+import { openBroker } from '../broker/kit.ts'
+import { until } from '../until.ts'
+import { numbers } from './consumer-kit.ts'
+import { allWays, groupWays, handlerWays, Scene, type WayName } from './lifecycle-kit.ts'
+import { blockEventLoop, openProxiedBroker } from './outage-kit.ts'
+import { valuesIn } from './transaction-kit.ts'
+
+t.setTimeout(600_000)
+
+const { address } = await openBroker(t, { logFlush: 'os', logInternalFlush: 'os' })
+/** The shortest that brokers allow. */
+const sessionMs = 6000
+const drained = { done: ['a', 'b'], committed: 2, members: 0, deadLetters: 0 }
+const allDone = { done: ['a', 'b', 'c'], committed: 3, members: 0, deadLetters: 0 }
+let scenes = 0
+
+const sceneOf = (t: Test, way: WayName, at = address): Scene => new Scene(t, at, `${way}-${++scenes}`, way)
+
+/** One cell for each way, all at once. */
+function row (t: Test, event: string, names: readonly WayName[], cell: (t: Test, scene: Scene) => Promise<void>): void {
+  t.test(event, async t => {
+    t.jobs = names.length
+    for (const way of names) t.test(way, async t => await cell(t, sceneOf(t, way)))
+  })
+}
+
+/** Lets the handler of `b` go on a while after the event, so that whatever does not wait for it shows. */
+async function releaseLater (t: Test, scene: Scene, waiting: Promise<unknown>): Promise<void> {
+  t.equal(await Promise.race([waiting, sleep(200, 'waits')]), 'waits')
+  scene.release()
+  await waiting
+}
+
+async function finishAll (scene: Scene): Promise<void> {
+  await until(async () => scene.done.includes('c') && (scene.way === 'reader' || await scene.committed() === 3), 'all is done')
+}
+
+t.test('stops', async t => {
+  t.jobs = 3
+
+  row(t, 'close of the client, twice: the handler finishes and sends', allWays, async (t, scene) => {
+    const client = scene.connect()
+    const { ended } = await scene.held(client)
+    // Without a timeout, the client waits only two seconds for these.
+    const options = scene.way === 'poll' || scene.way === 'reader' ? { timeout: '5m' } as const : undefined
+    await releaseLater(t, scene, Promise.all([client.close(options), client.close(options)]))
+    t.same(await scene.outcome(), { ...drained, committed: scene.way === 'reader' ? undefined : 2 })
+    t.same(await valuesIn(address, `${scene.name}-out`), ['a', 'b'])
+    await ended
+    t.same(scene.errors, [])
+    await t.rejects(client.producer().send({ topic: scene.name, value: 'late' }), { code: 'CLOSED' })
+  })
+
+  row(t, 'close of the consumer, twice', groupWays.filter(way => way !== 'poll'), async (t, scene) => {
+    const { ended, close } = await scene.held(scene.connect())
+    await releaseLater(t, scene, Promise.all([close(), close()]))
+    t.same(await scene.outcome(), drained)
+    await Promise.all([ended, close()])
+  })
+
+  row(t, 'close of the consumer does not wait for a program that polls or reads', ['poll', 'reader'], async (t, scene) => {
+    const { ended, close } = await scene.held(scene.connect())
+    await Promise.all([close(), close()])
+    scene.release()
+    await ended
+    t.same(await scene.outcome(), { ...drained, committed: scene.way === 'poll' ? 1 : undefined })
+  })
+
+  row(t, 'abort', handlerWays, async (t, scene) => {
+    const { ended } = await scene.held(scene.connect())
+    scene.abort.abort()
+    t.same([scene.context!.signal.aborted, scene.context!.abandoned.aborted], [true, false])
+    await releaseLater(t, scene, ended)
+    t.same(await scene.outcome(), drained)
+  })
+
+  row(t, 'close times out: the handler is abandoned, which is no failure', allWays, async (t, scene) => {
+    const client = scene.connect()
+    const { ended } = await scene.held(client)
+    await client.close({ timeout: 50 })
+    if (handlerWays.includes(scene.way)) {
+      t.ok(scene.context!.abandoned.aborted)
+      await ended
+    }
+    scene.release()
+    await ended.catch(error => t.match([scene.way, error.code], [/loop|reader/, 'CLOSED'], 'the send in the loop fails'))
+    t.match(await scene.outcome(), { committed: scene.way === 'reader' ? undefined : 1, deadLetters: 0 })
+    t.same(scene.done, ['a'])
+  })
+
+  row(t, 'a handler that ends at its signal has not failed', handlerWays, async (t, scene) => {
+    scene.hold = async (_message, context) => {
+      await once(context!.signal, 'abort')
+      throw new Error('stopped')
+    }
+    const { ended, close } = await scene.held(scene.connect())
+    await close()
+    await ended
+    t.same(await scene.outcome(), { ...drained, done: ['a'], committed: 1 })
+  })
+})
+
+t.test('waits', async t => {
+  t.jobs = 12
+
+  row(t, 'close awaited within the handler', groupWays.filter(way => way !== 'poll'), async (t, scene) => {
+    const client = scene.connect()
+    scene.hold = async () => await client.close()
+    await scene.fill()
+    await scene.start(client).ended
+    t.same(await scene.outcome(), drained)
+  })
+
+  row(t, 'close awaited by the program that polls or reads', ['poll', 'reader'], async (t, scene) => {
+    const client = scene.connect()
+    scene.hold = async () => await client.close()
+    await scene.fill()
+    await scene.start(client, {}, false).ended
+    t.same(await scene.outcome(), { ...drained, committed: scene.way === 'poll' ? 1 : undefined })
+  })
+
+  t.test('a reader within a handler is not cut short by close', async t => {
+    const scene = sceneOf(t, 'forEach')
+    const client = scene.connect()
+    const read: string[] = []
+    scene.hold = async (_message, context) => {
+      await once(context!.signal, 'abort')
+      for await (const { value } of client.reader({ topic: scene.name })) if (read.push(String(value)) === 3) break
+    }
+    await scene.held(client)
+    await client.close()
+    t.same([read, await scene.outcome()], [['a', 'b', 'c'], drained])
+  })
+
+  t.test('dead letters: calls wait for brokers until their timeout or signal', async t => {
+    const { proxy } = await openProxiedBroker(t)
+    const scene = sceneOf(t, 'retrying', proxy.address)
+    const of = (timeoutMs: number): DeadLetters => scene.connect({ timeoutMs }).deadLetters({ group: 'g', topic: 'orders', retry: { maxRetries: 0 } })
+    await of(600_000).handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'a' }, new Error('no'))
+    proxy.goSilent()
+    await t.rejects(of(300).show('0-0'), { code: 'TIMEOUT' })
+    await t.rejects(of(600_000).drop({ all: true }, { signal: AbortSignal.timeout(50) }), { name: 'TimeoutError' })
+    proxy.goAway()
+    const redriven = of(600_000).redrive({ all: true })
+    await t.rejects(of(300).show('0-0'), { name: 'ConnectionError' })
+    proxy.recover()
+    t.equal(await redriven, 1)
+  })
+
+  row(t, 'rebalance, and a handler that outlasts the session: the group waits', groupWays, async (t, scene) => {
+    const clients = [scene.connect(), scene.connect()] as const
+    const first = await scene.held(clients[0], { sessionTimeout: sessionMs })
+    const second = scene.start(clients[1], { sessionTimeout: sessionMs })
+    await until(async () => await scene.members() === 2)
+    await sleep(sessionMs + 2000)
+    t.same(scene.begun, ['a', 'b'])
+    scene.release()
+    await finishAll(scene)
+    await Promise.all([first.close(), second.close(), first.ended, second.ended])
+    t.same(await scene.outcome(), allDone)
+    t.same(scene.errors, [])
+  })
+
+  row(t, 'rebalance, and a handler that outlasts it: reported, and no failure', handlerWays, async (t, scene) => {
+    scene.hold = async (_message, context) => {
+      scene.hold = async () => {}
+      await once(context!.abandoned, 'abort')
+      throw new Error('abandoned')
+    }
+    const options = { sessionTimeout: sessionMs, rebalanceTimeout: '3s' } as const
+    const first = await scene.held(scene.connect(), options)
+    const second = scene.start(scene.connect(), options)
+    await finishAll(scene)
+    await until(() => scene.errors.some(({ message }) => /has gone on without this consumer/.test(message)), 'it is reported')
+    await Promise.all([first.close(), second.close(), first.ended, second.ended])
+    t.same(await scene.outcome(), allDone)
+  })
+
+  for (const outage of ['goAway', 'goSilent'] as const) {
+    t.test(`${outage}: reported and waited out, and finished work is committed afterwards`, async t => {
+      const { proxy } = await openProxiedBroker(t, { logFlush: 'os', logInternalFlush: 'os' })
+      const [early, late, closing] = [0, 1, 2].map(() => allWays.map(way => sceneOf(t, way, proxy.address))) as [Scene[], Scene[], Scene[]]
+      const options = { timeoutMs: 2000 }
+      const running = await Promise.all(early.map(async scene => await scene.held(scene.connect(options), {}, false)))
+      await Promise.all(late.map(async scene => await scene.fill()))
+      proxy[outage]()
+      running.push(...late.map(scene => scene.start(scene.connect(options), {}, false)))
+      for (const scene of [...early, ...late]) {
+        scene.errors.length = 0
+        scene.release()
+      }
+      await Promise.all(closing.map(async scene => {
+        const client = scene.connect({ timeoutMs: 600_000 })
+        const { ended } = scene.start(client)
+        await sleep(100)
+        await Promise.all([client.close(), ended])
+        t.same(scene.begun, [], `${scene.way} can be closed meanwhile`)
+      }))
+      await until(() => [...early, ...late].every(({ errors }) => errors.length > 0), 'each has reported it')
+      proxy.recover()
+      await Promise.all([...early, ...late].map(finishAll))
+      await Promise.all(running.flatMap(({ close, ended }) => [close(), ended]))
+      for (const { way, done } of late) t.same(done, allDone.done, `${way} can start meanwhile`)
+      // A transaction cannot wait: it is aborted, and its handler runs again.
+      for (const { way, done } of early) t.same(way === 'transactional' ? [...new Set(done)] : done, allDone.done, way)
+      t.teardown(() => proxy.goAway())
+    })
+  }
+
+  t.test('throwing callbacks', async t => {
+    const printed = t.capture(console, 'error')
+    t.jobs = groupWays.length
+    for (const way of groupWays) {
+      t.test(way, async t => {
+        const scene = sceneOf(t, way)
+        const failOnce = (text: string): (() => Promise<void>) => {
+          let calls = 0
+          return async () => { if (++calls === 1) throw new Error(text) }
+        }
+        scene.hold = handlerWays.includes(way) ? failOnce('handler') : async () => {}
+        const onError = async (error: unknown): Promise<void> => {
+          scene.errors.push(error)
+          throw new Error(`onError of ${way}`)
+        }
+        await scene.fill()
+        const { ended, close } = scene.start(scene.connect(), { retries: 1, onError, onAssigned: failOnce('onAssigned'), onRevoked: failOnce('onRevoked') })
+        await finishAll(scene)
+        await Promise.all([close(), ended])
+        t.same(await scene.outcome(), allDone)
+        const isReported = handlerWays.includes(way) && way !== 'retrying'
+        t.same(scene.errors.map(({ message }) => message), ['onAssigned', ...isReported ? ['handler'] : [], 'onRevoked'])
+        t.ok(printed.calls.some(({ args }) => (args[1] as Error).message === `onError of ${way}`))
+      })
+    }
+  })
+})
+
+t.test('a backlog of handlers that compute: the event loop turns between them', async t => {
+  for (const way of allWays) {
+    const scene = sceneOf(t, way)
+    await scene.fill(numbers(6).map(() => 'b'))
+    const turnsSeen = new Set<number>()
+    let turns = 0
+    scene.hold = async () => {
+      turnsSeen.add(turns)
+      setImmediate(() => turns++)
+      blockEventLoop(15)
+    }
+    // The ways that hand out whole portions can turn only between those.
+    const maxMessages = ['run', 'poll', 'transactional'].includes(way) ? 1 : 1000
+    const { ended, close } = scene.start(scene.connect(), { maxMessages }, false)
+    await until(() => scene.done.length === 6)
+    await Promise.all([close(), ended])
+    t.equal(turnsSeen.size, 6, way)
+  }
+})
+
+t.test('an event loop that is blocked for longer than the session: reported, and the message comes again', async t => {
+  const all = allWays.map(way => sceneOf(t, way))
+  const running = await Promise.all(all.map(async scene => await scene.held(scene.connect(), { sessionTimeout: sessionMs }, false)))
+  blockEventLoop(sessionMs + 1500)
+  await Promise.all(all.map(async (scene, i) => {
+    if (scene.way !== 'reader') await until(() => scene.errors.some(({ code }) => code === 'UNKNOWN_MEMBER_ID'), 'it is reported')
+    scene.release()
+    await finishAll(scene)
+    await Promise.all([running[i]!.close(), running[i]!.ended])
+    t.same(scene.begun, scene.way === 'reader' ? ['a', 'b', 'c'] : ['a', 'b', 'b', 'c'], scene.way)
+    t.equal(await scene.deadLetters(), 0)
+  }))
+})
