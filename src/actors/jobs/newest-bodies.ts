@@ -12,6 +12,9 @@ interface Piece {
   count: number
 }
 
+/** Empty bodies never fill a piece, and each takes a place in its `ends`. */
+const pieceJobsMax = 8192
+
 export class NewestBodies {
   readonly #bytesMax: number
   readonly #pieceBytes: number
@@ -28,7 +31,7 @@ export class NewestBodies {
   /** @param id  above those of all jobs before it */
   add (id: number, body: Uint8Array): void {
     let piece = this.#pieces.at(-1)
-    if (piece === undefined || id !== piece.firstId + piece.ends.length || endOf(piece) + body.length > piece.memory.length) piece = this.#begin(id, body.length)
+    if (piece === undefined || !takes(piece, id, body.length)) piece = this.#begin(id, body.length)
     const start = endOf(piece)
     piece.memory.set(body, start)
     piece.ends.push(start + body.length)
@@ -77,6 +80,11 @@ export class NewestBodies {
     const [piece] = this.#pieces.splice(index, 1)
     this.#bytes -= piece!.memory.length
   }
+}
+
+function takes (piece: Piece, id: number, bodyBytes: number): boolean {
+  const { firstId, ends, memory } = piece
+  return id === firstId + ends.length && ends.length < pieceJobsMax && endOf(piece) + bodyBytes <= memory.length
 }
 
 const endOf = ({ ends }: Piece): number => ends.length === 0 ? 0 : ends[ends.length - 1]!

@@ -44,3 +44,9 @@ t.test('a body that was given out stays as it is', async t => {
   for (let id = 2; id <= 30; id++) bodies.add(id, bodyOf(id))
   t.same(body, bodyOf(1))
 })
+
+t.test('empty bodies are forgotten, too', async t => {
+  const bodies = new NewestBodies(200, 100)
+  for (let id = 1; id <= 50_000; id++) bodies.add(id, new Uint8Array(0))
+  t.same([bodies.get(1), bodies.get(50_000)?.length], [undefined, 0])
+})
