@@ -285,6 +285,7 @@ export class Tubes<Waiter> {
   /** Fits the columns to the row numbers that are in use. */
   resize (): void {
     const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
+    if (size === this.#standings.length) return
     this.#standings = copied(this.#standings, new Uint8Array(size))
     this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))
     this.#readySince = copied(this.#readySince, new Uint32Array(size))
