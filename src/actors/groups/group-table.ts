@@ -44,7 +44,10 @@ export class GroupTable implements StateMachine<GroupEntry> {
 
   apply (entry: GroupEntry): void {
     switch (entry.kind) {
-      case 'group': this.#change(this.#touch(entry), entry); break
+      case 'group':
+        this.#change(this.#touch(entry), entry)
+        this.#pending.forgetEnded(entry.at)
+        break
       case 'assigned': this.#assign(entry); break
       case 'offsets': {
         const { offsets } = this.#touch(entry)

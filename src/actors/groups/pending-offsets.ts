@@ -16,6 +16,8 @@ import type { OffsetsEnded, OffsetsPending, OffsetsSaved, SavedOffset } from './
 
 /** Producers whose last ended transaction is remembered. The one that ended longest ago is forgotten: its late requests are refused by the coordinator. */
 const endedMax = 50_000
+/** It is also forgotten after as long as its transactional id is. */
+const endedMsMax = 7 * 24 * 3_600_000
 /** What an offset costs besides its metadata: an estimate. */
 export const pendingBytes = 128
 
@@ -37,8 +39,10 @@ interface OpenTransaction {
 
 type SavedTransaction = readonly [producerId: number, epoch: number, number: number, at: number, groups: readonly string[]]
 type SavedGroupOffsets = readonly [id: string, offsets: ReadonlyArray<readonly [producerId: number, topic: TopicId, offset: SavedOffset]>]
+/** Versions before 0.2 neither write nor read the time. */
+type SavedEnd = readonly [producerId: number, number: number, at?: number]
 export type SavedPending = readonly [
-  transactions: readonly SavedTransaction[], groups: readonly SavedGroupOffsets[], ended: ReadonlyArray<readonly [producerId: number, number: number]>
+  transactions: readonly SavedTransaction[], groups: readonly SavedGroupOffsets[], ended: readonly SavedEnd[]
 ]
 
 const keyOf = (topic: TopicId, partition: number): string => `${topic}/${partition}`
@@ -48,15 +52,15 @@ export class PendingOffsets implements OpenTransactions {
   readonly #groups = new Map<string, Map<string, Producers>>()
   /** By producer: each has one transaction at a time. */
   readonly #transactions = new Map<number, OpenTransaction>()
-  /** The number of each producer's last transaction that has ended. */
-  readonly #ended: Map<number, number>
+  /** Each producer's last transaction that has ended, the oldest first. */
+  readonly #ended: Map<number, SavedEnd>
   readonly #usage: Usage
   /** Grows with each offset that is pending no more: for those who wait for that. */
   endedCount = 0
 
   constructor (usage: Usage, [transactions, groups, ended]: SavedPending = [[], [], []]) {
     this.#usage = usage
-    this.#ended = new Map(ended)
+    this.#ended = new Map(ended.map(end => [end[0], end]))
     for (const [producerId, epoch, number, at, groups] of transactions) this.#transactions.set(producerId, { epoch, number, at, groups: new Set(groups) })
     for (const [id, offsets] of groups) for (const [producerId, topic, offset] of offsets) this.#put(id, producerId, { topic, offset })
   }
@@ -90,7 +94,7 @@ export class PendingOffsets implements OpenTransactions {
   isOpen (producerId: number, number: number): boolean { return this.#transactions.get(producerId)?.number === number }
 
   /** It, or a later one, has its marker. */
-  hasEnded (producerId: number, number: number): boolean { return (this.#ended.get(producerId) ?? -1) >= number }
+  hasEnded (producerId: number, number: number): boolean { return (this.#ended.get(producerId)?.[1] ?? -1) >= number }
 
   /** @returns false: the transaction has ended */
   add ({ id, at, producerId, epoch, number, topics }: OffsetsPending): boolean {
@@ -105,13 +109,23 @@ export class PendingOffsets implements OpenTransactions {
   }
 
   /** @returns what is committed by that */
-  end ({ producerId, number, isCommit }: OffsetsEnded): ReadonlyArray<{ readonly id: string, readonly topic: TopicId, readonly committed: SavedOffset }> {
+  end ({ producerId, number, isCommit, at }: OffsetsEnded): ReadonlyArray<{ readonly id: string, readonly topic: TopicId, readonly committed: SavedOffset }> {
     if (this.hasEnded(producerId, number)) return []
     this.#ended.delete(producerId)
-    this.#ended.set(producerId, number)
+    this.#ended.set(producerId, [producerId, number, at])
+    this.forgetEnded(at)
     if (this.#ended.size > endedMax) this.#ended.delete(this.#ended.keys().next().value!)
     const open = this.#transactions.get(producerId)
     return open === undefined || open.number > number ? [] : this.#close(producerId, isCommit && open.number === number)
+  }
+
+  /** Forgets producers whose last transaction ended long before an entry of this time. */
+  forgetEnded (entryAt: number): void {
+    for (const [producerId, number, at] of this.#ended.values()) {
+      if (at === undefined) this.#ended.set(producerId, [producerId, number, entryAt])
+      else if (entryAt - at > endedMsMax) this.#ended.delete(producerId)
+      else return
+    }
   }
 
   /** These partitions were committed without a transaction: that is newer than all that is pending for them. */
@@ -138,7 +152,7 @@ export class PendingOffsets implements OpenTransactions {
       Array.from(this.#transactions, ([producerId, { epoch, number, at, groups }]) => [producerId, epoch, number, at, [...groups]]),
       Array.from(this.#groups, ([id, partitions]) =>
         [id, [...partitions.values().flatMap(producers => producers.entries().map(([producerId, { topic, offset }]) => [producerId, topic, offset] as const))]]),
-      [...this.#ended]
+      [...this.#ended.values()]
     ]
   }
 

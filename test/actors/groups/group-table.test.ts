@@ -156,3 +156,18 @@ t.test('snapshots have the older form until the first transaction, and both form
   t.ok([table, later].every(({ form }) => table.forms.includes(form)))
   t.end()
 })
+
+t.test('ended transactions are forgotten after a week, also those of a snapshot without times', async t => {
+  const day = 24 * 3_600_000
+  const table = new GroupTable()
+  table.restore([[], [[], [], [[1, 5]]]])
+  const known = (): number[] => [1, 2, 3, 4].filter(producerId => table.pending.hasEnded(producerId, 5))
+  const end = (producerId: number, days: number): void =>
+    table.apply({ kind: 'offsets-ended', producerId, number: 5, isCommit: true, at: days * day })
+  end(2, 100)
+  end(3, 107)
+  t.same(known(), [1, 2, 3])
+  table.restore(table.snapshot())
+  end(4, 108)
+  t.same(known(), [3, 4])
+})
