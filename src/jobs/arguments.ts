@@ -74,7 +74,8 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
 }
 
 /** The option `timeout` of a storage, in milliseconds. */
-export const checkedTimeout = (timeout: Duration | undefined): number => checkedDuration('timeout', timeout, 1) ?? 10_000
+export const checkedTimeout = (timeout: Duration | undefined): number =>
+  checkedDuration('timeout', timeout, 1) ?? 10_000
 
 export function checkedCount (name: string, count: unknown, max: number): number {
   if (Number.isInteger(count) && (count as number) >= 1 && (count as number) <= max) return count as number

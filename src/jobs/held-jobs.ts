@@ -78,7 +78,8 @@ export class HeldJobs {
     // A touch may have moved the last deadline by the time the timer fires.
     for (this.#clean(); !this.isIdle; this.#clean()) {
       const lastMs = this.all().reduce((last, hold) => hold.hasHandler ? last : Math.max(last, hold.deadlineMs), 0)
-      const cancel = lastMs === 0 ? undefined : startTimer(Math.ceil(lastMs - systemClock.monotonicMs()), () => this.#wake())
+      const leftMs = Math.ceil(lastMs - systemClock.monotonicMs())
+      const cancel = lastMs === 0 ? undefined : startTimer(leftMs, () => this.#wake())
       await (this.#whenIdle ??= Promise.withResolvers()).promise
       cancel?.()
     }

@@ -58,8 +58,10 @@ export class Isolation {
   async alone (signal: AbortSignal, run: () => Promise<void>): Promise<void> {
     this.#hasSuspect = true
     this.#closing.abort()
-    const isAlone = new Promise<void>(resolve => { this.#whenAlone = resolve })
-    if (this.#workers > 1) await within(this.#phaseMsMax, unlessAborted(signal, async () => await isAlone).catch(() => {}))
+    if (this.#workers > 1) {
+      const othersLeft = new Promise<void>(resolve => { this.#whenAlone = resolve })
+      await within(this.#phaseMsMax, unlessAborted(signal, async () => await othersLeft).catch(() => {}))
+    }
     const cancel = startTimer(this.#phaseMsMax, () => this.#open())
     try {
       await run()

@@ -49,6 +49,8 @@ export interface QueueAccess {
   readonly held: HeldJobs
   /** Aborted when the queue begins to stop. */
   readonly draining: AbortSignal
+  /** When it settles, no claim is in flight for it, also after an abort. */
+  readonly reserve: (topic: string, signal: AbortSignal) => Promise<Job | undefined>
   readonly touch: (job: Job) => Promise<void>
   readonly finish: (job: Job, outcome: Outcome) => Promise<void>
 }
@@ -85,7 +87,7 @@ export class JobQueue {
   readonly #held = new HeldJobs()
   readonly #workers: WaitingWorkers
   readonly #cutting = new AbortController()
-  readonly #lifecycle = new Lifecycle({ drain: async () => await this.#drain(), release: async () => await this.#release() })
+  readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
   /** Set when the stop has ended its work in flight: the storage gets no further calls. */
   #isClosed = false
   #started: Promise<void> | undefined
@@ -100,6 +102,10 @@ export class JobQueue {
     accesses.set(this, {
       held: this.#held,
       draining: this.#lifecycle.draining,
+      reserve: async (topic, signal) => {
+        this.#checkOpen()
+        return (await this.#workers.wait([topic], 1, { signal, awaitsClaim: true }))[0]
+      },
       touch: async job => await this.touch(job),
       finish: async (job, outcome) => await this.#finish(job, outcome)
     })
@@ -188,7 +194,7 @@ export class JobQueue {
     checkedCount('count', count, reservedAtOnceMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
     this.#checkOpen()
-    return await this.#workers.wait(names, count, timeoutMs, options.signal)
+    return await this.#workers.wait(names, count, { timeoutMs, signal: options.signal })
   }
 
   /**
@@ -208,7 +214,7 @@ export class JobQueue {
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
     if (!Array.isArray(jobs) || jobs.length > batchJobsMax) throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
     for (const job of jobs) checkJob(job)
-    const areDone = await this.#call(async () => await Promise.all(jobs.map(async job => await this.#store(job, deleted))))
+    const areDone = await this.#call(async () => await Promise.all(jobs.map(job => this.#store(job, deleted))))
     return jobs.filter((_, index) => areDone[index] === false)
   }
 
@@ -255,7 +261,9 @@ export class JobQueue {
     checkedCount('count', count, batchJobsMax)
     return await this.#call(async () => {
       let kicked = 0
-      for (let more = -1; more !== 0 && kicked < count; kicked += more) more = await this.#kickSome(topic, count - kicked)
+      for (let more = -1; more !== 0 && kicked < count; kicked += more) {
+        more = await this.#kickSome(topic, count - kicked)
+      }
       return kicked
     })
   }
@@ -263,7 +271,7 @@ export class JobQueue {
   /** As many as the storage shows at once. */
   async #kickSome (topic: string, count: number): Promise<number> {
     const jobs = await this.#storage.first(topic, 'buried', count)
-    const kicked = await Promise.all(jobs.map(async job => await this.#storage.finish(job, undefined, { to: 'ready', delayMs: 0 })))
+    const kicked = await Promise.all(jobs.map(job => this.#storage.finish(job, undefined, { to: 'ready', delayMs: 0 })))
     this.#workers.wake()
     return kicked.filter(isKicked => isKicked).length
   }
@@ -349,7 +357,7 @@ export class JobQueue {
 
   async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
     const job = await this.#find(id)
-    if (job?.state === 'reserved') throw new RingMQError('NOT_FOUND', `job ${id} is reserved: only its worker can finish it, with the job that reserve returned`)
+    if (job?.state === 'reserved') throw new RingMQError('NOT_FOUND', `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`)
     const isDone = job !== undefined && from.includes(job.state) && await this.#storage.finish(job, undefined, outcome)
     if (!isDone) throw new RingMQError('NOT_FOUND', `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`)
   }
@@ -406,7 +414,7 @@ export class JobQueue {
     await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))
     this.#isClosed = true
     for (const { job } of this.#held.all()) this.#held.drop(job)
-    this.#calls.abandon(new RingMQError('CLOSED', 'the queue has stopped without a response: the call may have had its effect'))
+    this.#calls.abandon(new RingMQError('CLOSED', 'the queue stopped first: the call may have had its effect'))
     if (!this.#isStarted) return
     const { expired } = this.#lifecycle
     const closing = this.#closeStorage()

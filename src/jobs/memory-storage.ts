@@ -3,7 +3,10 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import { RingMQError } from '../client/error.ts'
 import { checkedBytes, checkOptions } from './arguments.ts'
 import { Heap, isBefore } from '../base/heap.ts'
-import { isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
+import {
+  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
+  type StoredJob, sweepJobsMax
+} from './storage.ts'
 
 /** Options of `new MemoryStorage()`. */
 export interface MemoryStorageOptions {
@@ -70,7 +73,20 @@ export class MemoryStorage implements JobStorage {
       const topic = this.#topic(name)
       const known = uniqueId === undefined ? undefined : topic.byUniqueId.get(uniqueId)
       if (known !== undefined) return known.id
-      const row: Row = { id: ++this.#lastId, topic, body: Buffer.from(body), ttrMs, uniqueId, priority, attempts: 0, crashes: 0, token: undefined, state: 'ready', rank: 0, place: 0 }
+      const row: Row = {
+        id: ++this.#lastId,
+        topic,
+        body: Buffer.from(body),
+        ttrMs,
+        uniqueId,
+        priority,
+        attempts: 0,
+        crashes: 0,
+        token: undefined,
+        state: 'ready',
+        rank: 0,
+        place: 0
+      }
       this.#rows.set(row.id, row)
       this.#bytes += bytesOf(row)
       if (uniqueId !== undefined) topic.byUniqueId.set(uniqueId, row)

@@ -55,6 +55,8 @@ const settings = [
   'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',
   'SET SESSION autocommit = 1, innodb_lock_wait_timeout = 2, lock_wait_timeout = 1, wait_timeout = 60'
 ]
+/** This side gives up an idle connection first, so that no call meets one that just ends. */
+const idleMsMax = 30_000
 
 export class MySQLConnection implements Session {
   readonly #driver: Driver
@@ -62,13 +64,13 @@ export class MySQLConnection implements Session {
   /** Why the connection has ended. */
   #problem: Error | undefined
   #failStep: (error: Error) => void = () => {}
-  /** When the last step ended, by the monotonic clock. */
-  usedMs = 0
+  #idleTimer: NodeJS.Timeout | undefined
 
   /** Must be followed by {@link prepare}. */
   constructor (mysql2: MySQL2, { url, ssl, timeoutMs }: ConnectionOptions) {
     this.#timeoutMs = timeoutMs
-    this.#driver = mysql2.createConnection({ uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], ...ssl === undefined ? {} : { ssl } })
+    const tls = ssl === undefined ? {} : { ssl }
+    this.#driver = mysql2.createConnection({ uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], ...tls })
     this.#driver.on('error', error => this.destroy(error))
   }
 
@@ -113,15 +115,17 @@ export class MySQLConnection implements Session {
     if (this.#problem !== undefined) throw this.#problem
     const { promise, resolve, reject } = Promise.withResolvers()
     this.#failStep = reject
+    clearTimeout(this.#idleTimer)
     const cancel = startDeadline(systemClock.monotonicMs() + this.#timeoutMs, () => {
-      this.destroy(new RingMQError('UNAVAILABLE', `the database: no response within ${this.#timeoutMs} ms`, { canRetry: true }))
+      const message = `the database: no response within ${this.#timeoutMs} ms`
+      this.destroy(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
     })
     try {
       begin((error, result) => error ? reject(error) : resolve(result))
       return await promise
     } finally {
       cancel()
-      this.usedMs = systemClock.monotonicMs()
+      if (this.isOpen) this.#idleTimer = setTimeout(() => this.end(), idleMsMax).unref()
     }
   }
 }

@@ -2,16 +2,12 @@
  * Connections to MySQL or MariaDB. Work that certainly had no effect is done again for a while: after a deadlock, or when a connection was lost
  * before its commit. When the answer to a commit is lost, nobody knows, and the caller is told.
  */
-import { systemClock } from '../base/clock.ts'
 import { type InTime, isRetriable, retrying } from '../client/deadlines.ts'
 import { RingMQError } from '../client/error.ts'
 import { isCertificateProblem, messageOf } from './connection-problems.ts'
 import {
   type ConnectionOptions, loadMySQL2, type MySQL2, MySQLConnection, type Result, type Row, type Session, type Value
 } from './mysql-connection.ts'
-
-/** This side gives up an idle connection first, so that no call meets one that just ends. */
-const idleMsMax = 30_000
 
 /** The server takes no writes, as after a change of the primary. */
 const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
@@ -119,7 +115,9 @@ export class MySQLDatabase {
       return result
     } catch (error) {
       // The idle connections lead to the same server, which is gone, silent, or no longer the primary.
-      if (!connection.isOpen || readOnlyErrors.has(errnoOf(error))) for (const other of this.#idle.splice(0)) other.end()
+      if (!connection.isOpen || readOnlyErrors.has(errnoOf(error))) {
+        for (const other of this.#idle.splice(0)) other.end()
+      }
       connection.destroy(error as Error)
       throw error
     } finally {
@@ -128,10 +126,9 @@ export class MySQLDatabase {
   }
 
   #takeIdle (): MySQLConnection | undefined {
-    for (let connection; (connection = this.#idle.pop()) !== undefined; connection.end()) {
-      if (connection.isOpen && systemClock.monotonicMs() - connection.usedMs < idleMsMax) return connection
-    }
-    return undefined
+    let connection = this.#idle.pop()
+    while (connection?.isOpen === false) connection = this.#idle.pop()
+    return connection
   }
 }
 
@@ -143,12 +140,13 @@ const errnoOf = (error: unknown): number => (error as { errno?: number }).errno 
 function isPassing (error: unknown): boolean {
   const { code, fatal } = error as { code?: string, fatal?: boolean }
   if (errnoOf(error) > 0) return passingErrors.has(errnoOf(error))
-  const isMisconfigured = isCertificateProblem(error) || /^(HANDSHAKE_NO_SSL_SUPPORT|AUTH_SWITCH_PLUGIN_ERROR)$/.test(code ?? '')
-  return !isMisconfigured && (code !== undefined || fatal === true)
+  if (code === 'HANDSHAKE_NO_SSL_SUPPORT' || code === 'AUTH_SWITCH_PLUGIN_ERROR') return false
+  return !isCertificateProblem(error) && (code !== undefined || fatal === true)
 }
 
 function failure (error: unknown): RingMQError {
   if (error instanceof RingMQError) return error
   const code = fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isPassing(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
-  return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry: code !== 'STORAGE_FAILED', cause: error })
+  const canRetry = code !== 'STORAGE_FAILED'
+  return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry, cause: error })
 }

@@ -12,7 +12,10 @@ import { parsedUrl } from './connection-problems.ts'
 import type { Row, Session, Value } from './mysql-connection.ts'
 import { MySQLDatabase } from './mysql-database.ts'
 import { MySQLTables, now } from './mysql-tables.ts'
-import { isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
+import {
+  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
+  type StoredJob, sweepJobsMax
+} from './storage.ts'
 
 /** Options of `new MySQLStorage()`. */
 export interface MySQLStorageOptions {
@@ -101,7 +104,7 @@ export class MySQLStorage implements JobStorage {
     }
     return await this.#rounds.run('put', async () => await new Promise((resolve, reject) => {
       // The round begins all its puts before the statement is made.
-      if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(async () => await this.#putAll(this.#puts.splice(0)))
+      if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
     }))
   }
 
@@ -330,7 +333,8 @@ const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
 function checkBodies (jobs: readonly NewJob[], packetBytesMax: number): void {
   const job = jobs.find(({ body }) => Math.min(body.length, bodyPartBytesMax) + packetOverheadBytes > packetBytesMax)
   if (job === undefined) return
-  throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for the database: its max_allowed_packet is ${packetBytesMax}`)
+  const limit = `the database's max_allowed_packet of ${packetBytesMax}`
+  throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for ${limit}`)
 }
 
 /** Jobs that go into one statement each time. A large body is alone, and a job with a unique id. */

@@ -41,7 +41,8 @@ export class MySQLTables {
    */
   async prepare (): Promise<void> {
     if ((await this.#version() ?? await this.#create()) > version) {
-      throw new RingMQError('STORAGE_FAILED', `the tables ${this.jobs} and ${this.about} were made by a newer version of this library`)
+      const tables = `the tables ${this.jobs} and ${this.about}`
+      throw new RingMQError('STORAGE_FAILED', `${tables} were made by a newer version of this library`)
     }
     await this.#readColumns()
     for (const column of Object.keys(additions) as AddedColumn[]) {
@@ -62,12 +63,13 @@ export class MySQLTables {
     const problem = await this.#database.runOnce(sql).then(() => undefined, (error: RingMQError) => error)
     await this.#readColumns()
     if (problem === undefined || this.has(column)) return
-    const { code, message, canRetry } = problem
-    throw new RingMQError(code, `${lack} until this statement has run: ${sql} (${message})`, { canRetry, cause: problem })
+    const message = `${lack} until this statement has run: ${sql} (${problem.message})`
+    throw new RingMQError(problem.code, message, { canRetry: problem.canRetry, cause: problem })
   }
 
   async #readColumns (): Promise<void> {
-    this.#columns = new Set((await this.#database.rows(`SHOW COLUMNS FROM ${this.jobs}`)).map(row => String(row['Field'])))
+    const rows = await this.#database.rows(`SHOW COLUMNS FROM ${this.jobs}`)
+    this.#columns = new Set(rows.map(row => String(row['Field'])))
   }
 
   /** @returns undefined: there are no tables, or another program has only begun to create them */

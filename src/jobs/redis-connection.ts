@@ -56,6 +56,9 @@ interface Request {
   readonly reject: (error: RingMQError) => void
 }
 
+/** Below the time after which load balancers and NATs drop an idle connection without a word. */
+const keepAliveMs = 30_000
+
 export class RedisConnection {
   readonly #options: RedisConnectionOptions
   readonly #ioredis: IORedis
@@ -79,7 +82,15 @@ export class RedisConnection {
   /** Connects, with a single attempt. @throws RingMQError  UNAVAILABLE, STORAGE_FAILED */
   static async open (options: RedisConnectionOptions): Promise<RedisConnection> {
     const connection = new RedisConnection(options, await loadPackage())
-    await connection.#connect(options.timeoutMs)
+    try {
+      await connection.#connect(options.timeoutMs)
+    } catch (error) {
+      // A cluster client hides why a socket has closed. A plain connection to the same node fails with the cause.
+      if (options.isCluster && /connection is closed/i.test(messageOf(error))) {
+        (await RedisConnection.open({ ...options, isCluster: false })).close()
+      }
+      throw error
+    }
     return connection
   }
 
@@ -93,7 +104,7 @@ export class RedisConnection {
   async run<T> (command: (client: Commands) => Promise<T>): Promise<T> {
     if (this.#closing.signal.aborted) throw closedError()
     // The event of a connection that has ended comes later. A request that is not sent yet can wait for the next one.
-    if (this.#isReady && (this.#client!.status !== 'ready' || this.#client!.stream?.writable === false)) this.#drop(this.#ended())
+    if (this.#isReady && !isWritable(this.#client!)) this.#drop(this.#ended())
     const { timeoutMs } = this.#options
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     let sentMs = Infinity
@@ -166,7 +177,9 @@ export class RedisConnection {
         refuse(this.#ended())
         if (client === this.#client) this.#drop(this.#ended())
       })
-      for (const [name, lua] of Object.entries(scripts)) client.defineCommand(name, { lua, numberOfKeys: keyNames.length })
+      for (const [name, lua] of Object.entries(scripts)) {
+        client.defineCommand(name, { lua, numberOfKeys: keyNames.length })
+      }
       const silence = new Error(`no response within ${msMax} ms of connecting`)
       await beforeDeadline(Promise.race([refused, client.connect()]), systemClock.monotonicMs() + msMax, silence)
       if (client !== this.#client) throw this.#ended()
@@ -183,7 +196,10 @@ export class RedisConnection {
 
   #newClient (): Client {
     const { url, isCluster, timeoutMs } = this.#options
-    const options = { lazyConnect: true, connectTimeout: Math.min(timeoutMs, 2 ** 31 - 1), disconnectTimeout: 0, retryStrategy: null }
+    const connectTimeout = Math.min(timeoutMs, 2 ** 31 - 1)
+    const options = {
+      lazyConnect: true, connectTimeout, disconnectTimeout: 0, keepAlive: keepAliveMs, retryStrategy: null
+    }
     const { default: Redis, Cluster } = this.#ioredis
     if (!isCluster) return new Redis(url, options)
     const { protocol, username, password } = new URL(url)
@@ -194,7 +210,7 @@ export class RedisConnection {
       // Otherwise it sends a command again whose response was lost.
       retryDelayOnFailover: 0,
       // A silent node must leave time to ask the others.
-      slotsRefreshTimeout: options.connectTimeout / 4,
+      slotsRefreshTimeout: connectTimeout / 4,
       // A certificate names the host, not its address.
       ...hasTls ? { dnsLookup: (host: string, done: (error: null, host: string) => void) => done(null, host) } : {},
       // The URL counts for its own node only, and its scheme not at all.
@@ -221,6 +237,8 @@ export class RedisConnection {
   }
 }
 
+const isWritable = ({ status, stream }: Client): boolean => status === 'ready' && stream?.writable !== false
+
 const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connection to Redis was closed')
 
 /** Redis begins its errors with a word for their kind. All others come from the connection. */
@@ -231,12 +249,15 @@ function failure (error: unknown, problem?: Error): RingMQError {
   // ioredis attaches the command with its arguments, which may be a password.
   Reflect.deleteProperty(cause, 'command')
   const message = cause === error ? messageOf(error) : `${messageOf(error)} (${messageOf(cause)})`
-  if (/^OOM /.test(message)) return new RingMQError('QUEUE_FULL', `Redis has no more memory: ${message}`, { canRetry: true, cause })
+  if (/^OOM /.test(message)) {
+    return new RingMQError('QUEUE_FULL', `Redis has no more memory: ${message}`, { canRetry: true, cause })
+  }
   const canRetry = cause.name === 'ReplyError' ? passingReply.test(cause.message) : !isCertificateProblem(cause)
   return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `Redis: ${message}`, { canRetry, cause })
 }
 
-const passingReply = /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY|ERR max number of clients)\b/
+const passingReply =
+  /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY|ERR max number of clients)\b/
 
 async function loadPackage (): Promise<IORedis> {
   try {

@@ -87,7 +87,7 @@ end
 return found
 `),
 
-  /** Id, token or nothing, what becomes of it, delay, priority or nothing, attempts to give back. Returns 1 if it is done. */
+  /** Id, token or nothing, new state, delay, priority or nothing, attempts to give back. Returns 1 if it is done. */
   finish: script(`
 local id, token, state, delay, priority = ARGV[1], ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5]
 local job = load(id)

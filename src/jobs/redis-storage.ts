@@ -18,7 +18,7 @@ export interface RedisStorageOptions {
   readonly prefix?: string | undefined
   /** The URL is that of one node of a Redis Cluster. */
   readonly isCluster?: boolean | undefined
-  /** How long a request waits for a connection and a response before it fails with `UNAVAILABLE`; `'10s'` by default. */
+  /** How long a request waits for a connection and a response before it fails; `'10s'` by default. */
   readonly timeout?: Duration | undefined
 }
 
@@ -41,9 +41,11 @@ export class RedisStorage implements JobStorage {
     checkOptions(options, ['url', 'prefix', 'isCluster', 'timeout'])
     const { url, prefix = 'ringmq', isCluster = false } = options ?? {}
     const database = parsedUrl(url)?.pathname
-    if (database === undefined || !/^rediss?:\/\/./.test(url)) throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379'")
+    if (database === undefined || !/^rediss?:\/\/./.test(url)) {
+      throw invalidArgument('url', url, "an address such as 'redis://127.0.0.1:6379'")
+    }
     if (!(isCluster ? /^\/?0?\/?$/ : /^\/?\d*\/?$/).test(database)) {
-      throw invalidArgument('url', url, isCluster ? 'no database, as a cluster has only database 0' : 'a number as the database')
+      throw invalidArgument('url', url, isCluster ? 'only database 0 in a cluster' : 'a number as the database')
     }
     if (typeof prefix !== 'string' || prefix === '') throw invalidArgument('prefix', prefix, 'a text')
     this.#options = { url, isCluster, timeoutMs: checkedTimeout(options.timeout) }
@@ -53,7 +55,8 @@ export class RedisStorage implements JobStorage {
   async open (): Promise<void> {
     this.#connection = await RedisConnection.open(this.#options)
     try {
-      const info = await this.#ask(async client => await client.info('server')) + await this.#ask(async client => await client.info('memory'))
+      const info = await this.#ask(async client => await client.info('server')) +
+        await this.#ask(async client => await client.info('memory'))
       const version = /^redis_version:(\S+)/m.exec(info)?.[1] ?? ''
       if (Number.parseInt(version) < versionMin) throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
       const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1]

@@ -1,6 +1,8 @@
 /** Keeps a job reserved for a task, tells the handler when it must end, and stores the job's outcome. */
 import { type BackOff, backOffMs } from '../base/back-off.ts'
+import { systemClock } from '../base/clock.ts'
 import { cryptoChance } from '../base/prng.ts'
+import { startDeadline } from '../client/deadlines.ts'
 import { RingMQError } from '../client/error.ts'
 import { sleep, startTimer } from '../client/timers.ts'
 import type { Hold } from './held-jobs.ts'
@@ -35,7 +37,7 @@ export class Reservation {
     this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
     // The job may be lost while no handler runs.
     this.#abandoned.promise.catch(nothing)
-    this.#renew()
+    this.#renew(systemClock.monotonicMs())
   }
 
   /** Aborted when the handler should end: its time is over, the job is lost, or the timeout of a stop is over. */
@@ -99,11 +101,15 @@ export class Reservation {
     return this.#hold.outcome !== undefined && this.#queue.held.of(this.job) === undefined
   }
 
-  #renew (): void {
+  /** @param askedMs  the storage may have begun the TTR this early, however late its response was read */
+  #renew (askedMs: number): void {
     const { id, ttrMs } = this.job
+    const nowMs = systemClock.monotonicMs()
     this.#cancelDeadline()
-    this.#cancelDeadline = startTimer(ttrMs, () => this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} is over`)))
-    this.#touchIn(ttrMs * touchFraction, 0)
+    this.#cancelDeadline = startDeadline(nowMs + ttrMs, () => {
+      this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} is over`))
+    })
+    this.#touchIn(Math.max(0, Math.floor(askedMs + ttrMs * touchFraction - nowMs)), 0)
   }
 
   #touchIn (ms: number, failures: number): void {
@@ -111,10 +117,11 @@ export class Reservation {
   }
 
   async #touch (failures: number): Promise<void> {
+    const askedMs = systemClock.monotonicMs()
     try {
       // A handler that has finished its job by itself may go on until its timeout.
       if (!this.#isFinished) await this.#queue.touch(this.job)
-      if (!this.#isOver) this.#renew()
+      if (!this.#isOver) this.#renew(askedMs)
     } catch (error) {
       if (this.#isOver) return
       if ((error as RingMQError).code === 'NOT_RESERVED' && this.#hold.outcome === undefined) this.#lose(error)

@@ -14,7 +14,10 @@ import { invalidArgument, RingMQError } from '../client/error.ts'
 import { sleep } from '../client/timers.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from './arguments.ts'
 import { prepareTables, type Tables } from './sqlite-schema.ts'
-import { isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob, type StoredJob, sweepJobsMax } from './storage.ts'
+import {
+  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
+  type StoredJob, sweepJobsMax
+} from './storage.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
@@ -88,7 +91,8 @@ export class SQLiteStorage implements JobStorage {
     const { DatabaseSync } = await import('node:sqlite')
     try {
       const database = this.#database = new DatabaseSync(this.#path)
-      await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${this.#flush === 'always' ? 'FULL' : 'NORMAL'}`)
+      const synchronous = this.#flush === 'always' ? 'FULL' : 'NORMAL'
+      await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}`)
       this.#tables = await this.#transact(() => prepareTables(database, this.#path))
     } catch (error) {
       await this.close()
@@ -230,7 +234,8 @@ export class SQLiteStorage implements JobStorage {
   #statement (sql: string): StatementSync {
     let statement = this.#statements.get(sql)
     if (statement === undefined) {
-      statement = this.#database!.prepare(sql.replace(/\{(jobs|bodies)\}/g, (_, table: keyof Tables) => this.#tables[table]))
+      const { jobs, bodies } = this.#tables
+      statement = this.#database!.prepare(sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies))
       this.#statements.set(sql, statement)
     }
     return statement

@@ -95,7 +95,7 @@ export class Task<T> {
   readonly #backOff: BackOff
   readonly #timeoutMs: number
   readonly #onError: NonNullable<TaskOptions<T>['onError']>
-  readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: async () => await this.#release() })
+  readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
   /** Aborted when this task or its queue stops. */
   readonly #stopping: AbortSignal
   /** Also aborted when a suspect must run alone. */
@@ -132,7 +132,9 @@ export class Task<T> {
 
   /** Begins to do jobs, until this or the queue is stopped. Programs that only put them need not call it. @throws RingMQError  CLOSED: it was stopped */
   start (): void {
-    if (this.#lifecycle.state !== 'running') throw new RingMQError('CLOSED', 'the task was stopped: only a new one can go on')
+    if (this.#lifecycle.state !== 'running') {
+      throw new RingMQError('CLOSED', 'the task was stopped: only a new one can go on')
+    }
     this.#workers ??= this.#runWorkers()
   }
 
@@ -186,7 +188,7 @@ export class Task<T> {
     const signal = this.#reserving
     isolation.enter()
     try {
-      const job = await this.#queue.reserve(this.#topic, { signal })
+      const job = await this.#access.reserve(this.#topic, signal)
       if (job !== undefined) await this.#process(job)
     } catch (error) {
       if (!signal.aborted) throw error
@@ -216,7 +218,8 @@ export class Task<T> {
     const { id, attempts, crashes = 0 } = job
     // The second limit is for crashes that were not counted: by a storage that cannot, or by an older program.
     if (crashes > this.#crashRetries || attempts - 1 - crashes > this.#retries + this.#crashRetries) {
-      this.#tell(new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was begun ${attempts - 1} times, and never finished`), job)
+      const message = `job ${id} was begun ${attempts - 1} times, and never finished`
+      this.#tell(new RingMQError('TOO_MANY_ATTEMPTS', message), job)
       await reservation.finish({ to: 'buried' })
     } else if (isolation.closed.aborted) {
       await reservation.finish(givenBack)

@@ -20,6 +20,13 @@ import type { Job } from './job.ts'
 import { reactMsMax } from './stopping.ts'
 import type { JobStorage } from './storage.ts'
 
+export interface WaitOptions {
+  readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  /** After an abort it waits for the claim in flight, so that no job is reserved for the caller any more. */
+  readonly awaitsClaim?: boolean
+}
+
 interface Worker {
   readonly topics: readonly string[]
   /** Workers with the same one want the same topics: one claim serves them all. */
@@ -77,18 +84,22 @@ export class WaitingWorkers {
    * @param count   how many are wanted at most
    * @throws RingMQError  TOO_MANY_WAITING; the signal's reason; what the storage throws
    */
-  async wait (topics: readonly string[], count: number, timeoutMs: number | undefined, signal: AbortSignal | undefined): Promise<Job[]> {
+  async wait (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
+    const { timeoutMs, signal, awaitsClaim = false } = options
     signal?.throwIfAborted()
     if (this.#count >= workersMax) throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve wait already`, { canRetry: true })
     const { promise, resolve, reject } = Promise.withResolvers<Job[]>()
     const group = JSON.stringify(topics)
-    const worker: Worker = { topics, group, count, resolve, reject, end: undefined, isAskedFor: true, cancelLeaving: undefined }
+    const worker: Worker = {
+      topics, group, count, resolve, reject, end: undefined, isAskedFor: true, cancelLeaving: undefined
+    }
     const line = this.#lineOf(group)
     line.workers.add(worker)
     this.#count++
     const expire = (): void => this.#end(line, worker, () => resolve([]))
     const cancelTimeout = timeoutMs === undefined ? undefined : startTimer(timeoutMs, expire)
-    const abort = (): void => this.#leave(line, worker, () => reject(signal!.reason))
+    const fail = (): void => reject(signal!.reason)
+    const abort = (): void => awaitsClaim ? this.#end(line, worker, fail) : this.#leave(line, worker, fail)
     signal?.addEventListener('abort', abort, { once: true })
     this.#wake(line)
     try {
@@ -161,7 +172,9 @@ export class WaitingWorkers {
     line.asking = undefined
     if (canWait === true) this.#lines.delete(line.name)
     const sleepMs = Math.min(waitMs, isShared ? lookAgainMs : Infinity)
-    if (line.workers.size > 0 && sleepMs < Infinity) line.cancelTimer = startTimer(Math.ceil(sleepMs), () => this.#wake(line))
+    if (line.workers.size > 0 && sleepMs < Infinity) {
+      line.cancelTimer = startTimer(Math.ceil(sleepMs), () => this.#wake(line))
+    }
   }
 
   /** @returns milliseconds until the next one can bring something */

@@ -178,6 +178,19 @@ t.test('MariaDB', options, async t => {
     t.equal(new Set(await limited.put([unique, unique])).size, 1)
   })
 
+  t.test('while the server takes no writes, as in a failover, a call tries again on new connections', async t => {
+    await server.database.run("CREATE USER writer@localhost IDENTIFIED BY 'right'")
+    await server.database.run('GRANT ALL ON test.* TO writer@localhost')
+    const proxy = await OutageProxy.open(t, Number(new URL((await Detour.open(t, server)).url).port))
+    const storage = await open(t, `mysql://writer:right@${proxy.address}/test`, 'failover')
+    const accepted = proxy.accepted
+    await server.database.run('SET GLOBAL read_only = 1')
+    const putting = storage.put([newJob('a')])
+    await until(() => proxy.accepted > accepted)
+    await server.database.run('SET GLOBAL read_only = 0')
+    t.strictSame(await putting, [1])
+  })
+
   t.test('a backup delays the new columns, but not the start', async t => {
     await open(t, server.url, 'backup')
     await server.database.run('ALTER TABLE backup_jobs DROP crashes')

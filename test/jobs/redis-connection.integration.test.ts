@@ -61,7 +61,7 @@ t.test('a cluster gets the password for nodes that the URL does not name, and ou
   await t.rejects(open(t, { url: url.replace('%40', ''), isCluster: true }), { code: 'STORAGE_FAILED', message: /WRONGPASS/ })
   seed.goAway()
   await server.kill()
-  await t.rejects(open(t, { url, isCluster: true }), unavailable)
+  await t.rejects(open(t, { url: server.url, isCluster: true }), { ...unavailable, message: /ECONNREFUSED/ })
   // It restarts without a password, and a password that is not needed is only a warning.
   t.capture(console, 'warn', () => {})
   await server.run()

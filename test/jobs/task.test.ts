@@ -1,10 +1,13 @@
 /** Handlers on the storage in memory. Whatever takes time here ends by an event. */
 import { once } from 'node:events'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { RingMQError } from '../../src/client/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
+import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
 import { Task } from '../../src/jobs/task.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
@@ -69,6 +72,48 @@ t.test('a handler may take longer than the TTR', async t => {
   await task.put('x', { ttr: 100 })
   await until(async () => (await queue.allStats()).size === 0)
   t.strictSame([isDone, errors], [true, []])
+})
+
+t.test('a touch that fails is repeated while the job is reserved', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  const storage = new SQLiteStorage({ path, flush: 'os', timeout: 1 })
+  await using queue = await new JobQueue({ storage }).start()
+  const touches = t.capture(storage, 'extend', storage.extend)
+  const errors: unknown[] = []
+  const { promise: handled, resolve } = Promise.withResolvers<boolean>()
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    handler: async (_, { signal }) => {
+      const other = new DatabaseSync(path)
+      other.exec('BEGIN IMMEDIATE')
+      await until(() => touches.calls.length >= 3 || signal.aborted)
+      other.close()
+      resolve(signal.aborted)
+    },
+    onError: error => errors.push(error)
+  })
+  await task.put(undefined, { ttr: '3s' })
+  task.start()
+  t.equal(await handled, false, 'three touches have come before the end of the TTR')
+  await task.stop()
+  t.strictSame([errors, await queue.allStats()], [[], new Map()])
+})
+
+t.test('a suspect waits for the claims that are in flight when it arrives', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  await queue.put('a', '')
+  await crash(queue, clock, 'a', 1)
+  const path = join(t.testdir(), 'jobs.db')
+  await using slow = await new JobQueue({ storage: new SQLiteStorage({ path, flush: 'os' }) }).start()
+  await slow.put('a', '')
+  const other = new DatabaseSync(path)
+  other.exec('BEGIN IMMEDIATE')
+  new Task<void>(slow, { topic: 'a', handler: () => {} }).start()
+  setTimeout(() => other.close(), 300)
+  const { promise: wasLocked, resolve } = Promise.withResolvers<boolean>()
+  new Task<void>(queue, { topic: 'a', handler: () => resolve(other.isOpen) }).start()
+  t.equal(await wasLocked, false)
 })
 
 t.test('a handler is told to end when its time is over', async t => {
