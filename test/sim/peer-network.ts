@@ -145,7 +145,10 @@ class Line {
     // Silence: whoever dials gives up by itself.
     if (net.isCut(from, to) || net.isCut(to, from)) return
     const listening = net.listeningAt(to)
-    if (listening === undefined) return dialer.lose({ text: 'ECONNREFUSED', refused: true, malformed: false })
+    if (listening === undefined) {
+      net.forget(this)
+      return dialer.lose({ text: 'ECONNREFUSED', refused: true, malformed: false })
+    }
     net.world.plan(0, 'peer-accept', listening.life, () => {
       const acceptor = this.acceptor = new End(this, listening.life, from, undefined)
       acceptor.handler = listening.accept(acceptor)
