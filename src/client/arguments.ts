@@ -44,13 +44,25 @@ export interface CallOptions {
 
 export const allowedDuration = "milliseconds, or a text such as '500ms', '90s', '15m', '2h' or '40d'"
 
+/** Each delayed message has a duration, and programs use few: parsing each would be a fifth of the cost of sending. */
+const parsedDurations = new Map<string, number>()
+const parsedDurationsMax = 100
+
 /** Undefined if it is none. */
 export function durationMs (duration: Duration): number | undefined {
-  const ms = parseDuration(typeof duration === 'string' && !/[a-z]$/i.test(duration) ? undefined : duration)
+  if (typeof duration !== 'string') return wholeMs(parseDuration(duration))
+  const known = parsedDurations.get(duration)
+  if (known !== undefined) return known
+  const ms = /[a-z]$/i.test(duration) ? wholeMs(parseDuration(duration)) : undefined
+  if (ms === undefined) return undefined
   const warning = durationWarning(duration)
   if (warning !== undefined) warnOnce(warning)
-  return ms === undefined || !Number.isSafeInteger(ms) ? undefined : ms
+  if (parsedDurations.size === parsedDurationsMax) parsedDurations.clear()
+  parsedDurations.set(duration, ms)
+  return ms
 }
+
+const wholeMs = (ms: number | undefined): number | undefined => Number.isSafeInteger(ms) ? ms : undefined
 
 export const allowedMoment = 'a valid Date, or whole milliseconds since 1970, not seconds'
 

@@ -34,6 +34,7 @@ export class HeaderBlock {
   /** Replaces the content with the headers of a message. */
   fill ({ headers, repeatedHeaders }: WithHeaders): this {
     this.clear()
+    if (headers === undefined) return this
     for (const name in headers) {
       const given = headers[name]!
       const all = repeatedHeaders?.[name]

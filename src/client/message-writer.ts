@@ -92,7 +92,9 @@ export class MessageWriter {
     }
     this.#admission.enter(bytes, isPart)
     try {
-      return allSent(hasDelays ? await this.#sendMixed(messages) : await locate(await this.#place(messages)))
+      if (hasDelays) return allSent(await this.#sendMixed(messages))
+      const { results, hasFailed } = await locate(await this.#place(messages))
+      return hasFailed ? allSent(results) : results as SentMessage[]
     } finally {
       this.#admission.leave(bytes)
     }
@@ -102,7 +104,7 @@ export class MessageWriter {
     const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
     const placed = placing instanceof Promise ? await placing : placing
     const sending = messages.map(message => message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError))
-    const plain = (await locate(placed)).values()
+    const plain = (await locate(placed)).results.values()
     return (await Promise.all(sending)).map(delayed => delayed ?? plain.next().value!)
   }
 
@@ -195,8 +197,9 @@ const placedBytes = 100
 export const sizeOf = ({ key, value }: MessageToSend): number => (key?.length ?? 0) + (value?.length ?? 0)
 
 /** Waits for the answers to several batches. */
-async function locate (placed: readonly Placed[]): Promise<Array<SentMessage | Error>> {
+async function locate (placed: readonly Placed[]): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {
   const results: Array<SentMessage | Error> = []
+  let hasFailed = false
   let last: Placed['load'] | undefined
   let answer: BatchAnswer | Error = -1
   for (const { load, sent } of placed) {
@@ -204,9 +207,10 @@ async function locate (placed: readonly Placed[]): Promise<Array<SentMessage | E
     last = load
     const offset = answer instanceof Error ? answer : typeof answer === 'number' ? offsetFrom(answer, sent.offset) : await offsetIn(answer, sent.offset).catch(asError)
     if (typeof offset === 'number') sent.offset = offset
+    else hasFailed = true
     results.push(typeof offset === 'number' ? sent : offset)
   }
-  return results
+  return { results, hasFailed }
 }
 
 /** @throws SendBatchError  if one of several has failed; the error itself for a single message */

@@ -108,7 +108,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
    */
   async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value>>): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
-    const checked = Array.from(messages, message => this.#checked(message))
+    const checked: MessageToSend[] = []
+    for (const message of messages) checked.push(this.#checked(message))
     return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
   }
 
