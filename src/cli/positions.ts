@@ -1,6 +1,7 @@
 /** Places in a topic, as users name them in flags: partitions, offsets, times, and so many messages before the end. */
 import { BrokerError } from '../client/broker-error.ts'
-import { type Cluster, type OffsetRange, retrying, type TopicInfo } from '../client/cluster.ts'
+import type { Cluster, OffsetRange, TopicInfo } from '../client/cluster.ts'
+import { retrying } from '../client/deadlines.ts'
 import { CliError, exitCode } from './failure.ts'
 import { parseMoment, refuse } from './times.ts'
 

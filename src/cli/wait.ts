@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../base/clock.ts'
 import { parseDuration } from '../base/units.ts'
-import { retrying } from '../client/cluster.ts'
+import { retrying } from '../client/deadlines.ts'
 import { CliError, exitCode } from './failure.ts'
 import { type Progress, showProgress } from './progress.ts'
 import { commandLine } from './version.ts'

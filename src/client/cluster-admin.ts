@@ -11,7 +11,8 @@ import { listPartitionReassignments } from '../protocol/apis/list-partition-reas
 import { unregisterBroker } from '../protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../protocol/apis/update-features.ts'
 import { BrokerError, check } from './broker-error.ts'
-import { type Cluster, retrying } from './cluster.ts'
+import type { Cluster } from './cluster.ts'
+import { retrying } from './deadlines.ts'
 
 export type ClusterStatus = ResponseToRead<typeof clusterStatus>
 export type BrokerStatus = ClusterStatus['brokers'][number]

@@ -15,8 +15,6 @@ import { ClosedError } from './connection-error.ts'
 import { retrying } from './deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 
-export { retrying }
-
 export interface PartitionInfo {
   /** The number of the partition, from 0. */
   readonly index: number

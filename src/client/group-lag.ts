@@ -1,6 +1,7 @@
 /** How far a group is behind in each partition: in messages, and in the time that the first unread one has waited. */
 import { BrokerError } from './broker-error.ts'
-import { type Cluster, retrying, type TopicInfo } from './cluster.ts'
+import type { Cluster, TopicInfo } from './cluster.ts'
+import { retrying } from './deadlines.ts'
 import { ConnectionError } from './connection-error.ts'
 import { byPartition } from './group-admin.ts'
 import { endOf, messagesIn } from './topic-reader.ts'

@@ -66,8 +66,7 @@ export class MessageWriter {
     const bytes = sizeOf(message)
     this.#admission.enter(bytes, isPart)
     try {
-      const placed = this.#place([message])
-      const { load, sent } = (placed instanceof Promise ? await placed : placed)[0]!
+      const { load, sent } = this.#placeAtOnce(message) ?? (await this.#placeLater([message]))[0]!
       const answer = await load.answered
       sent.offset = typeof answer === 'number' ? offsetFrom(answer, sent.offset) : await offsetIn(answer, sent.offset)
       return sent
@@ -113,6 +112,14 @@ export class MessageWriter {
     await Promise.allSettled(this.#waiting.values())
   }
 
+  /** As `#place` for one message, without its lists. Undefined: the message has to wait for its topic. */
+  #placeAtOnce (message: MessageToSend): Placed | undefined {
+    const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic) ? undefined : this.#router.get(message.topic)
+    if (topic === undefined || this.#isBeyond(message, topic)) return undefined
+    this.#check(message, topic)
+    return this.#append(message, topic, systemClock.wallMs())
+  }
+
   #place (messages: readonly MessageToSend[]): Placed[] | Promise<Placed[]> {
     const isBehind = this.#waiting.size > 0 && messages.some(({ topic }) => this.#waiting.has(topic))
     const topics = isBehind ? undefined : this.#topicsOf(messages)
@@ -137,9 +144,9 @@ export class MessageWriter {
   /** Undefined: one is not known, or may have got more partitions. */
   #topicsOf (messages: readonly MessageToSend[]): KnownTopic[] | undefined {
     const topics: KnownTopic[] = []
+    let topic: KnownTopic | undefined
     for (const message of messages) {
-      const last = topics.at(-1)
-      const topic = last?.name === message.topic ? last : this.#router.get(message.topic)
+      if (topic?.name !== message.topic) topic = this.#router.get(message.topic)
       if (topic === undefined || this.#isBeyond(message, topic)) return undefined
       topics.push(topic)
     }

@@ -6,12 +6,24 @@ import type { Partitioner } from './producer-options.ts'
 
 type Partitions = Pick<TopicInfo, 'partitions'>
 
+/** A topic's rotation over its partitions. */
+interface Rotation {
+  readonly topic: Partitions
+  count: number
+  /** Where messages without a key go in the turn `turn` of the event loop. */
+  partition: number
+  turn: number
+}
+
 export class PartitionChoice {
   readonly #partitioner: Partitioner
-  /** Messages without a key go to one partition of a topic in a turn of the event loop, and to the next in the next. */
-  readonly #ofThisTurn = new Map<Partitions, number>()
-  /** How far each topic's rotation has come. */
-  readonly #counts = new WeakMap<Partitions, number>()
+  /** Messages without a key go to one partition in a turn of the event loop, and to the next one in the next. */
+  #turn = 0
+  #turnEnds = false
+  /** Each topic has its own: with a shared one, a program that alternates between two would use half of each. */
+  readonly #rotations = new WeakMap<Partitions, Rotation>()
+  /** Most messages go to the topic of the message before, and need no lookup. */
+  #last: Rotation | undefined
 
   constructor (partitioner: Partitioner = 'key') {
     this.#partitioner = partitioner
@@ -20,26 +32,38 @@ export class PartitionChoice {
   choose (topic: Partitions, key: Uint8Array | null): number {
     const { length } = topic.partitions
     if (this.#partitioner === 'random') return Math.floor(cryptoChance.next() * length)
-    if (this.#partitioner === 'round-robin') return this.#rotate(topic) % length
-    return key === null ? this.#ofThisTurn.get(topic) ?? this.#stick(topic) : keyPartition(key, length)
+    if (this.#partitioner === 'round-robin') return this.#rotationOf(topic).count++ % length
+    if (key !== null) return keyPartition(key, length)
+    const rotation = this.#rotationOf(topic)
+    if (rotation.turn !== this.#turn) this.#advance(rotation)
+    return rotation.partition
   }
 
-  /** The rotation starts at random, or programs that send one message each would all use the same partition. */
-  #rotate (topic: Partitions): number {
-    const count = this.#counts.get(topic) ?? Math.floor(cryptoChance.next() * topic.partitions.length)
-    this.#counts.set(topic, count + 1)
-    return count
-  }
-
-  #stick (topic: Partitions): number {
-    if (this.#ofThisTurn.size === 0) setImmediate(() => this.#ofThisTurn.clear())
-    const count = this.#rotate(topic)
-    let partition = topic.partitions[count % topic.partitions.length]!
-    if (partition.leader < 0) {
-      const led = topic.partitions.filter(({ leader }) => leader >= 0)
-      partition = led[count % led.length] ?? partition
+  /** A rotation starts at random, or programs that send one message each would all use the same partition. */
+  #rotationOf (topic: Partitions): Rotation {
+    if (this.#last?.topic === topic) return this.#last
+    let rotation = this.#rotations.get(topic)
+    if (rotation === undefined) {
+      rotation = { topic, count: Math.floor(cryptoChance.next() * topic.partitions.length), partition: 0, turn: -1 }
+      this.#rotations.set(topic, rotation)
     }
-    this.#ofThisTurn.set(topic, partition.index)
-    return partition.index
+    this.#last = rotation
+    return rotation
+  }
+
+  #advance (rotation: Rotation): void {
+    const { partitions } = rotation.topic
+    if (!this.#turnEnds) {
+      this.#turnEnds = true
+      setImmediate(() => {
+        this.#turnEnds = false
+        this.#turn++
+      })
+    }
+    const count = rotation.count++
+    const next = partitions[count % partitions.length]!
+    const led = next.leader >= 0 ? undefined : partitions.filter(({ leader }) => leader >= 0)
+    rotation.partition = (led?.[count % led.length] ?? next).index
+    rotation.turn = this.#turn
   }
 }

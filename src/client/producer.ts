@@ -108,8 +108,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
    */
   async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value>>): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
-    const checked: MessageToSend[] = []
-    for (const message of messages) checked.push(this.#checked(message))
+    const checked = new Array<MessageToSend>(messages.length)
+    for (let i = 0; i < messages.length; i++) checked[i] = this.#checked(messages[i]!)
     return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
   }
 
