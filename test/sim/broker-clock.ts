@@ -14,6 +14,8 @@ export class BrokerClock implements Clock {
   #fromWorldMs: number
   #fromLocalMs: number
   #wallOffsetMs: number
+  /** The least and the most that the wall clock was ahead of the true date, as of its last change. */
+  #errors = { minMs: Infinity, maxMs: -Infinity }
   /** When the wall clock was put back last, and the latest that it showed before: it may be put back twice in a row. */
   #putBack = { atWorldMs: -Infinity, fromMs: 0 }
 
@@ -35,14 +37,22 @@ export class BrokerClock implements Clock {
 
   /** @param rate  1: right; 1.01: a second is over after 990 ms */
   setRate (rate: number): void {
+    this.#errors = this.errors
     this.#fromLocalMs = this.monotonicMs()
     this.#fromWorldMs = this.#world.nowMs
     this.#rate = rate
   }
 
   jump (ms: number): void {
+    this.#errors = this.errors
     if (ms < 0) this.#putBack = { atWorldMs: this.#world.nowMs, fromMs: Math.max(this.putBackFromMs, this.wallMs()) }
     this.#wallOffsetMs += ms
+  }
+
+  /** The least and the most that the wall clock has been ahead of the true date so far. */
+  get errors (): { minMs: number, maxMs: number } {
+    const ms = this.wallMs() - beginningMs - this.#world.nowMs
+    return { minMs: Math.min(this.#errors.minMs, ms), maxMs: Math.max(this.#errors.maxMs, ms) }
   }
 
   /** What it showed before it was put back a moment ago; -Infinity: it was not. */
@@ -56,4 +66,10 @@ export class BrokerClock implements Clock {
     // A microsecond more than what rounding may take away.
     return Math.max(0, localMs) / this.#rate + 0.001
   }
+}
+
+/** Returns by how much a duration may be wrong that is measured by the dates of any two of these clocks. */
+export function skewMsOf (clocks: readonly BrokerClock[]): number {
+  const errors = clocks.map(clock => clock.errors)
+  return Math.max(...errors.map(({ maxMs }) => maxMs)) - Math.min(...errors.map(({ minMs }) => minMs))
 }

@@ -96,6 +96,11 @@ class Way {
     } else this.#sendPiece(bytes)
   }
 
+  /** What is sent from now on arrives after this time at the earliest. */
+  holdUp (ms: number): void {
+    this.#lastAtMs = Math.max(this.#lastAtMs, this.#net.world.nowMs + ms)
+  }
+
   /** Nothing follows. */
   finish (): void {
     this.#sendPiece(null)
@@ -151,6 +156,11 @@ export class ClientConnection {
     if (this.#closed) return
     if (this.#socket === undefined) this.#early.push(bytes)
     else this.#up.send(bytes)
+  }
+
+  /** The next request waits in the network, as if its packets were lost again and again. */
+  holdUp (ms: number): void {
+    this.#up.holdUp(ms)
   }
 
   /** By the client: it hears nothing more of it. What it sent still arrives, sooner or later, and then the end. */

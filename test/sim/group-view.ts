@@ -1,8 +1,10 @@
 /** A Raft group and its replicas, as they are seen from outside: what they hold, entry by entry, and what they say of themselves. */
+import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import type { Marker } from '../../src/record/transaction-marker.ts'
 import type { Replica } from '../../src/replica/replica.ts'
 import type { Log } from '../../src/log/log.ts'
 import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
+import type { Life } from './life.ts'
 
 /** One batch in a log. */
 export interface Entry {
@@ -37,6 +39,8 @@ export class ReplicaView implements Moving {
   readonly group: GroupView
   readonly broker: number
   readonly log: Log
+  /** The run of the broker that has opened the log. */
+  life: Life | undefined
   /** In the order of the log. */
   readonly entries: Entry[] = []
   role = 'follower'
@@ -112,6 +116,10 @@ export class GroupView {
 
   constructor (name: string) {
     this.name = name
+  }
+
+  get isMetadata (): boolean {
+    return this.name.includes(metadataTopicId)
   }
 
   /** The last one that is committed, as far as some replica knows. */

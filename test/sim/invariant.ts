@@ -4,7 +4,7 @@ import type { PendingStore } from '../../src/pending/store.ts'
 import type { SystemStats } from '../../src/runtime/system-options.ts'
 import type { IsSound } from './invariants/leader-stays.ts'
 import type { DelayedAnswer, DelayedEnd, DelayedMessage, HalfDecided, HalfEnd, PutAnswer } from './delayed-told.ts'
-import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored } from './job-told.ts'
+import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaused } from './job-told.ts'
 import type { Entry, GroupView, Moving, ReplicaView } from './group-view.ts'
 import type { Assigned, Commit, FetchedOffset, Joined } from './group-told.ts'
 import type { IdentityGiven, ProducerStopped, StableEndSeen, Transaction } from './transaction-told.ts'
@@ -20,6 +20,22 @@ export interface Promises {
   readonly isSound: IsSound | undefined
   /** What a broker's clock showed before it was put back a moment ago; -Infinity: it was not. */
   putBackFromMs (broker: number): number
+  /** The world's time. */
+  nowMs (): number
+  /** Since when brokers, links and clocks have been free of faults. It is Infinity if they are not now. */
+  soundFromMs (): number
+  /** Whether the idle week has passed, after which partitions may have forgotten their producers. */
+  hasAged (): boolean
+  /** Whether any disk has failed an operation other than a sync so far. */
+  hasIoFailed (): boolean
+  /** Whether a broker's disk has far less space than pending messages need. */
+  isBelowFloor (broker: number): boolean
+  /** The timeout that transactional producers ask for. */
+  readonly transactionTimeoutMs: number
+  /** The metadata changes between two snapshots. */
+  readonly metadataChangesMax: number
+  /** The least growth of a coordinator's log between two snapshots. */
+  readonly snapshotBytesMin: number
 }
 
 /** What a client was told of its batch. */
@@ -61,6 +77,8 @@ export interface Invariant {
   removed? (group: GroupView, broker: number): void
   /** Something was put into a queue of some broker, which holds so much now; or found no room. */
   queued? (count: number, fits: boolean): void
+  /** No log has grown for several rounds of retention. @param stateBytes  of a coordinator; else undefined */
+  rested? (group: GroupView, replica: ReplicaView, stateBytes: number | undefined): void
   /** Nobody has asked anything of the broker for a while. */
   idle? (broker: number, stats: SystemStats): void
 
@@ -94,6 +112,7 @@ export interface Invariant {
   ownJobStored? (stored: OwnJobStored): void
   /** It may be had for longer than it says at first, or shorter. */
   jobHeld? (held: JobHeld): void
+  tubePaused? (paused: TubePaused): void
   jobDeleted? (deleted: JobDeleted): void
   jobsEnded? (ended: JobsEnded): void
 

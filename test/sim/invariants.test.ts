@@ -10,6 +10,7 @@ import { EntryWriter } from '../../src/pending/entries.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import type { Commit, Joined } from './group-told.ts'
 import { GroupView, ReplicaView, type Entry, type Moving } from './group-view.ts'
+import { plainPromises } from './plain-promises.ts'
 import { invariants } from './invariants.ts'
 import type { Invariant } from './invariant.ts'
 
@@ -29,7 +30,7 @@ class Stage {
   readonly termsOnDisk: number[] = []
 
   constructor (isSound?: (broker: number) => boolean, alwaysSynced = true) {
-    this.#invariants = invariants(name => this.said.push(name), { alwaysSynced, apart: false, isSound, putBackFromMs: () => -Infinity })
+    this.#invariants = invariants(name => this.said.push(name), { ...plainPromises, alwaysSynced, isSound })
   }
 
   replica (broker: number, entries: readonly Entry[], durableEnd = entries.length): ReplicaView {

@@ -6,6 +6,8 @@ import { BodyThere } from './invariants/body-there.ts'
 import { CarryEnds } from './invariants/carry-ends.ts'
 import { CommittedIsDurable } from './invariants/committed-is-durable.ts'
 import { CommittedNeverLost } from './invariants/committed-never-lost.ts'
+import { DeliveredInOrder } from './invariants/delivered-in-order.ts'
+import { DeliveriesWait } from './invariants/deliveries-wait.ts'
 import { DeliveredOnce } from './invariants/delivered-once.ts'
 import { FirstDecisionStands } from './invariants/first-decision-stands.ts'
 import { DurableSurvives } from './invariants/durable-survives.ts'
@@ -20,10 +22,12 @@ import { MonotonicGeneration } from './invariants/monotonic-generation.ts'
 import { MonotonicHighWatermark } from './invariants/monotonic-high-watermark.ts'
 import { NeverEarly } from './invariants/never-early.ts'
 import { NoDuplicateSequence } from './invariants/no-duplicate-sequence.ts'
+import { OneEntryInFlight } from './invariants/one-entry-in-flight.ts'
 import { OneMarkerPerNumber } from './invariants/one-marker-per-number.ts'
 import { OneOwnerPerGeneration } from './invariants/one-owner-per-generation.ts'
 import { OneOfEachId } from './invariants/one-of-each-id.ts'
 import { OneHolder } from './invariants/one-holder.ts'
+import { PauseIsCommitted } from './invariants/pause-is-committed.ts'
 import { ProducersAgree } from './invariants/producers-agree.ts'
 import { ReadsBelowHighWatermarkStable } from './invariants/reads-below-high-watermark-stable.ts'
 import { ResetsAreCommitted } from './invariants/resets-are-committed.ts'
@@ -32,10 +36,13 @@ import { SameTransactions } from './invariants/same-transactions.ts'
 import { SavedRows } from './invariants/saved-rows.ts'
 import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
 import { SlotsStay } from './invariants/slots-stay.ts'
+import { SnapshotsKeepUp } from './invariants/snapshots-keep-up.ts'
+import { SpaceBounded } from './invariants/space-bounded.ts'
 import { StableEndNeverFalls } from './invariants/stable-end-never-falls.ts'
 import { StoppedForReason } from './invariants/stopped-for-reason.ts'
 import { StoredOnce } from './invariants/stored-once.ts'
 import { TermsAgree } from './invariants/terms-agree.ts'
+import { TimeoutKept } from './invariants/timeout-kept.ts'
 import { TruthfulAnswer } from './invariants/truthful-answer.ts'
 import { VotesKept } from './invariants/votes-kept.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
@@ -70,15 +77,22 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new TruthfulAnswer(violate),
     new DeliveredOnce(violate),
     new FirstDecisionStands(violate),
-    new OneHolder(violate),
+    new OneEntryInFlight(violate),
+    new DeliveredInOrder(violate, promises),
+    new DeliveriesWait(violate, promises),
+    new OneHolder(violate, promises),
+    new PauseIsCommitted(violate, promises),
     new JobsKept(violate),
     new OneOfEachId(violate),
     new OneMarkerPerNumber(violate),
-    new SameTransactions(violate),
+    new SameTransactions(violate, promises),
     new AbortedNeverRead(violate),
     new IdentityGivenOnce(violate),
     new StableEndNeverFalls(violate),
     new StoppedForReason(violate),
+    new TimeoutKept(violate, promises),
+    new SnapshotsKeepUp(violate, promises),
+    new SpaceBounded(violate, promises),
     new SlotsStay(violate),
     ...promises.isSound === undefined ? [] : [new LeaderStays(violate, promises.isSound)]
   ]

@@ -28,8 +28,17 @@ export interface JobHeld {
   /** When it was asked for: its time cannot have begun before. */
   readonly askedMs: number
   readonly fromMs: number
+  /** Its TTR by the fastest clock. */
+  readonly ttrMs: number
   /** Until then nobody else may have it; earlier, once its worker has said what becomes of it. */
   untilMs: number
+}
+
+/** A pause of a tube was acknowledged. */
+export interface TubePaused {
+  readonly tube: string
+  readonly pauseMs: number
+  readonly askedMs: number
 }
 
 /** The job was to be deleted by who had it. */

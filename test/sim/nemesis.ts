@@ -48,6 +48,11 @@ export class Nemesis {
     return nowMs > afterwardsMs && !this.#troubles.some(trouble => trouble.broker === broker && nowMs <= trouble.untilMs)
   }
 
+  /** The time from which on no broker feels a fault any more. It is Infinity while one lasts. */
+  get soundFromMs (): number {
+    return Math.max(0, ...this.#troubles.map(({ untilMs }) => untilMs))
+  }
+
   /** Begins one fault now. @returns the function that ends it */
   strike (field: Battlefield, kind: FaultKind, broker: SimBroker, strength: number): () => void {
     const world = this.#world

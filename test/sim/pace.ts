@@ -1,12 +1,16 @@
 /** Sets the product's limits and intervals as a run's shape says. */
+import { retentionPace } from '../../src/actors/partition/upkeep.ts'
 import { groupsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
+import { trimmingLimits } from '../../src/replica/log-trimming.ts'
 import { pacePending } from './pending-pace.ts'
 import type { Shape } from './swarm.ts'
 import { paceTransactions } from './transaction-pace.ts'
 import { adjust, undoAll } from './undo.ts'
 import type { World } from './world.ts'
+
+export const retentionCheckMs = 3000
 
 /** @returns a function that restores the product's values */
 export function pace (world: World, shape: Shape): () => void {
@@ -15,7 +19,9 @@ export function pace (world: World, shape: Shape): () => void {
     adjust(livenessPace, { beatMs: shape.pingMs }),
     adjust(groupsTopic, { partitions: shape.internalPartitions }),
     adjust(transactionsTopic, { partitions: shape.internalPartitions }),
-    pacePending(world, shape.delays ?? shape.jobs),
+    adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
+    adjust(retentionPace, { checkMs: retentionCheckMs }),
+    pacePending(world, shape),
     paceTransactions(shape.transactions)
   )
 }

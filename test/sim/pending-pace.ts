@@ -1,29 +1,55 @@
 /** How fast partitions with pending messages live: a run lasts a minute, and has a few hundred messages. */
-import { retentionPace } from '../../src/actors/partition/upkeep.ts'
 import { foldLimits } from '../../src/actors/pending/log-fold.ts'
 import { roomLimits } from '../../src/actors/pending/room.ts'
+import { windowLimits } from '../../src/actors/pending/write-window.ts'
+import { Log } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
-import type { DelaysShape } from './swarm.ts'
+import { shrinkLimits } from '../../src/pending/rows.ts'
+import { TimingWheel } from '../../src/runtime/timing-wheel.ts'
+import type { Shape } from './swarm.ts'
+import { adjust, undoAll } from './undo.ts'
 import type { World } from './world.ts'
 
+const floorBytesDefault = 2048
+const repeatedShare = 0.3
+const crowdedRowsMax = 2
+const crowdedBytesMax = 512
+/** The wheel's item for a look through all rows, which is no row. */
+const lookItem = 2 ** 32 - 1
+
 /** @returns how to take that back */
-export function pacePending (world: World, shape: Pick<DelaysShape, 'bodiesMs'> | undefined): () => void {
+export function pacePending (world: World, { delays, jobs, ages }: Shape): () => void {
+  const shape = delays ?? jobs
   if (shape === undefined) return () => {}
-  const restoreLimits = lowerLimits()
-  const restoreReads = slowBodies(world, shape.bodiesMs)
-  return () => {
-    restoreLimits()
-    restoreReads()
-  }
+  return undoAll(
+    // What happens once in many megabytes happens now and then.
+    adjust(foldLimits, { fileEveryBytes: 1024, fileTimes: 0, unsavedBytesMax: ages ? 1 : 1024 }),
+    adjust(roomLimits, { floorBytesMin: delays?.floorBytes ?? floorBytesDefault }),
+    adjust(shrinkLimits, { keptSizeMax: 64, stepMoves: 2 }),
+    slowBodies(world, shape.bodiesMs),
+    slowRows(world, shape.bodiesMs),
+    ...delays?.wheelRepeats === true ? [repeatRows(world)] : [],
+    ...delays?.crowded === true ? [crowd()] : []
+  )
 }
 
-/** What happens once in many megabytes, or minutes, happens now and then. */
-function lowerLimits (): () => void {
-  const before = [{ ...foldLimits }, { ...roomLimits }, { ...retentionPace }]
-  Object.assign(foldLimits, { fileEveryBytes: 1024, fileTimes: 0, unsavedBytesMax: 1024 })
-  Object.assign(roomLimits, { floorBytesMin: 2048 })
-  Object.assign(retentionPace, { checkMs: 3000 })
-  return () => [foldLimits, roomLimits, retentionPace].forEach((limits, i) => Object.assign(limits, before[i]))
+/** The wheel names a few rows in each turn, and one delivery is in memory at a time. */
+function crowd (): () => void {
+  const { advance } = TimingWheel.prototype
+  TimingWheel.prototype.advance = function (nowMs, take) { return advance.call(this, nowMs, take, crowdedRowsMax) }
+  const restore = adjust(windowLimits, { threadBytesMax: crowdedBytesMax })
+  return undoAll(restore, () => { TimingWheel.prototype.advance = advance })
+}
+
+/** The wheel cannot take an entry back, so its owners must bear hearing of a row twice, also in one turn. */
+function repeatRows (world: World): () => void {
+  const { insert } = TimingWheel.prototype
+  const chance = world.chance('wheel')
+  TimingWheel.prototype.insert = function (owner, item, due) {
+    if (item !== lookItem && chance.next() < repeatedShare) insert.call(this, owner, item, due)
+    return insert.call(this, owner, item, due)
+  }
+  return () => { TimingWheel.prototype.insert = insert }
 }
 
 /** A message that waits for hours is not in the page cache any more when it is due. Here all are, and reads on the thread take no time. */
@@ -36,4 +62,15 @@ function slowBodies (world: World, bodiesMs: number): () => void {
     readPieces.call(this, directory, plan, pieces, bytes => { world.plan(2 * bodiesMs * chance.next(), 'bodies', life, () => done(bytes)) })
   }
   return () => { SegmentReader.prototype.readPieces = readPieces }
+}
+
+/** A real file of rows can be large, so that the partition has a leader before the file is read. */
+function slowRows (world: World, readMs: number): () => void {
+  if (readMs === 0) return () => {}
+  const { newestRows } = Log.prototype
+  Log.prototype.newestRows = async function () {
+    await new Promise<void>(resolve => { world.plan(readMs, 'rows', world.life, resolve) })
+    return await newestRows.call(this)
+  }
+  return () => { Log.prototype.newestRows = newestRows }
 }

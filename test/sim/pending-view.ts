@@ -121,6 +121,13 @@ const known = new WeakMap<Entry, readonly Written[]>()
 export function entriesOf (entry: Entry, base: number): readonly Written[] {
   const before = known.get(entry)
   if (before !== undefined) return before
+  const entries = readEntries(entry, base)
+  known.set(entry, entries)
+  return entries
+}
+
+/** The same for a batch that need not be committed. */
+export function readEntries (entry: Entry, base: number): readonly Written[] {
   const hidden = entry.hidden!
   const entries: Written[] = []
   const cursor = new EntryCursor()
@@ -129,6 +136,22 @@ export function entriesOf (entry: Entry, base: number): readonly Written[] {
     const { type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which } = cursor
     entries.push({ type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which })
   }
-  known.set(entry, entries)
   return entries
+}
+
+/** Follows the committed entries of any number of groups. */
+export class CommittedRows {
+  readonly #rows = new WeakMap<GroupView, PlainRows>()
+  readonly #counted: (group: GroupView, counted: Counted) => void
+
+  /** @param counted  told of each entry before it changes anything */
+  constructor (counted: (group: GroupView, counted: Counted) => void) {
+    this.#counted = counted
+  }
+
+  follow (group: GroupView): void {
+    let rows = this.#rows.get(group)
+    if (rows === undefined) this.#rows.set(group, rows = new PlainRows(counted => this.#counted(group, counted)))
+    rows.follow(group)
+  }
 }

@@ -171,6 +171,11 @@ export class SimBroker {
     remove().finally(() => this.#adopt(disk)).catch(() => {})
   }
 
+  get freeBytes (): number {
+    const { disk } = this
+    return disk.capacity === Infinity ? Infinity : disk.capacity - disk.usedBytes
+  }
+
   /** Lets its disk take so many bytes more. */
   room (bytes: number): void {
     this.disk.capacity = this.disk.usedBytes + bytes

@@ -9,7 +9,8 @@ import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
-import { Admin } from './clients/admin.ts'
+import { skewMsOf } from './broker-clock.ts'
+import { Admin, type TopicWish } from './clients/admin.ts'
 import { Consumer } from './clients/consumer.ts'
 import { Delays } from './clients/delays.ts'
 import { Groups } from './clients/groups.ts'
@@ -24,6 +25,7 @@ import { SlotAsker } from './clients/slot-asker.ts'
 import { Transactions } from './clients/transactions.ts'
 import { ClientNetwork } from './client-network.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
+import { IdleWeek } from './idle-week.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
 import { pace } from './pace.ts'
@@ -31,7 +33,7 @@ import { PeerNetwork } from './peer-network.ts'
 import { Player } from './scenarios/player.ts'
 import { type Scenario, shapeOfScenario, type Subject } from './scenarios/scenario.ts'
 import { SimBroker } from './sim-broker.ts'
-import { type Shape, shapeOf } from './swarm.ts'
+import { type DelaysShape, type Shape, shapeOf } from './swarm.ts'
 import type { Trace } from './trace.ts'
 import { Watch } from './watch.ts'
 import { World } from './world.ts'
@@ -93,10 +95,11 @@ export class Simulation {
     const clients = this.#clients = new ClientNetwork(world, shape.clientLatencyMs)
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
+    const hasDate = shape.ages || (shape.delays ?? shape.jobs ?? shape.transactions) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
-      number, world, clients, peers, founders: shape.apart ? [] : numbers, config: shape.config, diskMs: shape.diskMs, hasDate: shape.delays !== undefined || shape.jobs !== undefined
+      number, world, clients, peers, founders: shape.apart ? [] : numbers, config: shape.config, diskMs: shape.diskMs, hasDate
     }))
-    this.#watch = new Watch(world, this.brokers, shape, broker => this.#nemesis.isSound(broker))
+    this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
     this.#ledgerOptions = {
       // The leader's own word counts where there is nobody else, and never will be.
       trusts: acks => acks === -1 || (acks === 1 && shape.apart),
@@ -155,6 +158,7 @@ export class Simulation {
     const report = check(this.#ledger.history, { finished: true })
     if (!report.anomalies.isEmpty) world.violate('History', report.anomalies.toString())
     world.run(world.nowMs)
+    if (shape.ages) new IdleWeek({ world, shape, brokers, watch: this.#watch, client: parts[0]!.client, delaysTopic }).pass()
     const { ok, failed, unknown } = this.#ledger.counts
     return {
       seed: world.seed,
@@ -255,6 +259,7 @@ export class Simulation {
         client: role => client(role, transfersTopic),
         ledger,
         followers: shape.config.enableFollowerRead === true,
+        skewMs: () => skewMsOf(members.map(({ clock }) => clock)),
         recordsMax: shape.recordsMax,
         valueBytesMax: shape.valueBytesMax,
         onBatch,
@@ -271,7 +276,9 @@ export class Simulation {
         })
       )
     }
-    const jobs = shape.jobs === undefined ? undefined : new Jobs({ shape: shape.jobs, name, client, ledger, tell: what => this.#watch.tell(what) })
+    const jobs = shape.jobs === undefined
+      ? undefined
+      : new Jobs({ shape: shape.jobs, name, firstToken: index * 1e6, client, ledger, tell: what => this.#watch.tell(what) })
     let created = 0
     const admin = new Admin(client('admin'), ledger)
     // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their broker.
@@ -283,7 +290,7 @@ export class Simulation {
     if (delays !== undefined) {
       const delaysAdmin = new Admin(client('admin-delays', delaysTopic), ledger)
       whenRaised(() => delaysAdmin.createTopic({
-        partitions: shape.delays!.partitions, replicas: shape.replicas, configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, { name: 'ringmq.delay', value: 'true' }, ...shape.delays!.retention === undefined ? [] : [shape.delays!.retention]]
+        partitions: shape.delays!.partitions, replicas: shape.replicas, configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
       }, () => { created++ }))
     }
     if (transactions !== undefined) {
@@ -295,13 +302,17 @@ export class Simulation {
     const probes = keys.map((_, partition) => new Producer({
       client: client(`probe-${partition}`), ledger, keys, partitions: [partition], idempotent: true, acks: -1, inFlightMax: 1, pauseMs: 1, recordsMax: 1, valueBytesMax: 1, batchesMax: 1, deliveryMs: recoveryMsMax
     }))
-    const pruners = shape.prunePauseMs === Infinity ? [] : [new Pruner(client('pruner', prunedTopic), shape.prunePauseMs)]
+    const pruners = shape.prunePauseMs === Infinity
+      ? []
+      : [new Pruner(client('pruner', prunedTopic), shape.prunePauseMs, shape.deduplicated)]
     const slotAskers = Array.from({ length: shape.ordered ? slotAskersCount : 0 }, (_, i) => new SlotAsker(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what)))
     const prunerAdmin = new Admin(client('pruner-admin', prunedTopic), ledger)
-    for (const pruner of pruners) whenRaised(() => prunerAdmin.createTopic({ partitions: 1, replicas: Math.min(members.length, 3), configs: [] }, () => pruner.start()))
+    const pruned = { partitions: 1, replicas: Math.min(members.length, 3), configs: shape.deduplicated ? dedupSettings : [] }
+    for (const pruner of pruners) whenRaised(() => prunerAdmin.createTopic(pruned, () => pruner.start()))
     let last: LastReader | undefined
     return {
       name,
+      client,
       ready: () => created === 1 + Number(delays !== undefined) + Number(transactions !== undefined),
       groups,
       transactions,
@@ -359,11 +370,21 @@ const topicsOfSubjects: Readonly<Record<Subject, string>> = {
   transactions: transactionsTopic.name
 }
 
+function delaysSettings ({ retention, halfChecksMax }: DelaysShape): TopicWish['configs'] {
+  return [
+    { name: 'ringmq.delay', value: 'true' },
+    { name: 'ringmq.half.check.max', value: String(halfChecksMax) },
+    { name: 'ringmq.half.check.interval.ms', value: '1000' },
+    ...retention === undefined ? [] : [retention]
+  ]
+}
+
 /** Clocks jump by an hour. */
 const dedupSettings = [{ name: 'ringmq.dedup', value: 'content' }, { name: 'ringmq.dedup.ttl.ms', value: String(30 * 86_400_000) }]
 
 interface Part {
   readonly name: string
+  readonly client: (role: string, topic?: string) => SimClient
   readonly groups: Groups | undefined
   readonly transactions: Transactions | undefined
   ready (): boolean

@@ -36,6 +36,14 @@ export interface DelaysShape {
   readonly pauseMs: number
   /** What it takes to read the messages of a delivery, about. */
   readonly bodiesMs: number
+  /** The timing wheel names some rows twice, as it does when an entry for a row's earlier message is still in it. */
+  readonly wheelRepeats: boolean
+  /** A few messages that are due at once meet the limits that otherwise take tens of thousands. */
+  readonly crowded: boolean
+  /** The space that a disk with pending messages keeps free. */
+  readonly floorBytes: number
+  /** After this many checks, a half message is in doubt. */
+  readonly halfChecksMax: number
   /** Of the topic; undefined: its log is shortened only by deletions. */
   readonly retention: { readonly name: string, readonly value: string } | undefined
 }
@@ -44,6 +52,8 @@ export interface DelaysShape {
 export interface JobsShape {
   readonly putters: number
   readonly workers: number
+  /** Jobs have a TTR between a second and this. */
+  readonly ttrMsMax: number
   /** Between two requests of a client, about. */
   readonly pauseMs: number
   /** What it takes to read the bodies of jobs, about. */
@@ -71,6 +81,10 @@ export interface TransactionsShape {
   readonly timeoutMs: number
   /** Between two changes of instances, about. */
   readonly changePauseMs: number
+  /** The longest time until a vanished instance is replaced, as a multiple of the timeout. */
+  readonly absenceMax: number
+  /** The share of requests to the coordinator that are held up in the network, and repeated over a new connection. */
+  readonly lateShare: number
 }
 
 /** How long a run lasts. */
@@ -87,6 +101,10 @@ export interface Schedule {
 export interface Shape extends Schedule {
   /** The highest feature level that the brokers support. */
   readonly level: number
+  /** After the last reader, the cluster lives through an idle week: see `idle-week.ts`. */
+  readonly ages: boolean
+  /** The least growth of a coordinator's log between two snapshots. */
+  readonly snapshotBytesMin: number
   /** The interval of liveness pings between brokers. */
   readonly pingMs: number
   /** The number of partitions of the internal topics for groups and for transactions. */
@@ -131,7 +149,7 @@ export interface Shape extends Schedule {
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>
-type BasicShape = Omit<Shape, keyof Features | 'level' | 'internalPartitions'>
+type BasicShape = Omit<Shape, keyof Features | 'level' | 'internalPartitions' | 'ages'>
 
 /** A run takes a copy, because it lowers the product's own value. */
 export const newestLevel: number = featureRange.max
@@ -142,11 +160,13 @@ export const shortSchedule: Schedule = { faultsMs: 12_000, healMs: 1000, faultMs
 const longSchedule: Schedule = { faultsMs: 45_000, healMs: 15_000, faultMsMax: 15_000, operationsMin: 500 }
 
 /** The share of seeds on the long schedule. */
-const longShare = 0.1
+const longShare = 0.06
 /** The share of seeds that draw any level at which their clients can work; all others run at the newest. */
 const anyLevelShare = 0.25
 /** The share of seeds with all 16 partitions of the internal topics, which are most of the work of such a run. */
-const allPartitionsShare = 0.05
+const allPartitionsShare = 0.03
+/** The share of seeds that end with an idle week. */
+const agesShare = 0.1
 /** Of all seeds, those with brokers that know nothing of each other. */
 const apartShare = 0.1
 /** Of all others, those that {@link lookIntoCorners}. */
@@ -179,6 +199,7 @@ export function shapeOf (world: World): Shape {
     ...lookIntoCorners(drawShape(world.chance('shape'), schedule), world.chance('corners')),
     ...features,
     level: drawLevel(world.chance('level'), lowestLevelOf(features)),
+    ages: world.chance('ages').next() < agesShare,
     internalPartitions: world.chance('internal-partitions').next() < allPartitionsShare ? 16 : 2
   }
 }
@@ -219,14 +240,24 @@ function drawDelays (chance: Chance): DelaysShape | undefined {
     askers: 1 + Math.floor(chance.next() * 2),
     pauseMs: 200 + 600 * chance.next(),
     bodiesMs: [0, 30, 300][Math.floor(chance.next() * 3)]!,
-    retention: [undefined, undefined, { name: 'retention.bytes', value: '8192' }, { name: 'retention.ms', value: '10000' }][Math.floor(chance.next() * 4)]
+    wheelRepeats: chance.next() < 0.5,
+    crowded: chance.next() < 0.5,
+    floorBytes: chance.next() < 0.7 ? 2048 : 256 << 10,
+    halfChecksMax: chance.next() < 0.5 ? 1 : 15,
+    retention: [undefined, undefined, { name: 'retention.bytes', value: '8192' }, { name: 'retention.ms', value: '4000' }][Math.floor(chance.next() * 4)]
   }
 }
 
 /** And from another one. */
 function drawJobs (chance: Chance): JobsShape | undefined {
   if (chance.next() >= jobsShare) return undefined
-  return { putters: 1 + Math.floor(chance.next() * 2), workers: 2 + Math.floor(chance.next() * 3), pauseMs: 100 + 500 * chance.next(), bodiesMs: [0, 30, 300][Math.floor(chance.next() * 3)]! }
+  return {
+    putters: 1 + Math.floor(chance.next() * 2),
+    workers: 2 + Math.floor(chance.next() * 3),
+    ttrMsMax: chance.next() < 0.5 ? 2000 : 9000,
+    pauseMs: 100 + 500 * chance.next(),
+    bodiesMs: [0, 30, 300][Math.floor(chance.next() * 3)]!
+  }
 }
 
 function drawTransactions (chance: Chance): TransactionsShape | undefined {
@@ -242,7 +273,9 @@ function drawTransactions (chance: Chance): TransactionsShape | undefined {
     epochMax: [1, 3, 32_766][Math.floor(chance.next() * 3)]!,
     questionsMax: [4, 1000][Math.floor(chance.next() * 2)]!,
     copiers: [0, 0, 1, 2, 3][Math.floor(chance.next() * 5)]!,
-    restless: chance.next() < 0.5
+    restless: chance.next() < 0.5,
+    absenceMax: chance.next() < 0.7 ? 1.5 : 3,
+    lateShare: chance.next() < 0.5 ? 0 : 0.2
   }
 }
 
@@ -264,6 +297,7 @@ function drawShape (chance: Chance, schedule: Schedule): BasicShape {
   const clear = chance.next() < 0.7
   const shape = {
     ...schedule,
+    snapshotBytesMin: pick([512, 4096, 256 << 10]),
     pingMs: pick([100, 200, 250, 250]),
     brokers,
     apart,

@@ -11,12 +11,13 @@ import { CommittedLedger } from './clients/committed-ledger.ts'
 import { GroupView, ReplicaView, type Entry, type Moving } from './group-view.ts'
 import type { Invariant } from './invariant.ts'
 import { invariants } from './invariants.ts'
+import { plainPromises } from './plain-promises.ts'
 import type { Transaction } from './transaction-told.ts'
 import { Violation, World } from './world.ts'
 
 class Stage {
   readonly said: string[] = []
-  readonly #invariants = invariants(name => this.said.push(name), { alwaysSynced: true, apart: false, isSound: undefined, putBackFromMs: () => -Infinity })
+  readonly #invariants = invariants(name => this.said.push(name), plainPromises)
 
   tell (...tells: Array<(invariant: Invariant) => void>): string[] {
     for (const tell of tells) for (const invariant of this.#invariants) tell(invariant)

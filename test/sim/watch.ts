@@ -17,16 +17,20 @@ import { isMarker, markerOf } from '../../src/record/transaction-marker.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Mailbox } from '../../src/runtime/mailbox.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { skewMsOf } from './broker-clock.ts'
 import type { OnBatch } from './clients/fetched.ts'
 import type { OnAcknowledged, Place } from './clients/ledger.ts'
 import { GroupView, ReplicaView, type Entry } from './group-view.ts'
 import { invariants } from './invariants.ts'
 import { type Invariant, type Listeners, listenersOf } from './invariant.ts'
-import type { IsSound } from './invariants/leader-stays.ts'
+import type { Nemesis } from './nemesis.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { Shape } from './swarm.ts'
 import { watchPending } from './watch-pending.ts'
 import type { World } from './world.ts'
+
+/** Clocks that differ by less count as sound. */
+const skewMsMax = 500
 
 export class Watch {
   readonly onBatch: OnBatch
@@ -43,12 +47,25 @@ export class Watch {
   readonly #cut = new WeakSet<ReplicaView>()
   #restore: () => void = () => {}
 
-  constructor (world: World, brokers: readonly SimBroker[], shape: Shape, isSound: IsSound) {
+  constructor (world: World, brokers: readonly SimBroker[], shape: Shape, nemesis: Nemesis) {
     this.#world = world
     this.#brokers = brokers
     this.#apart = shape.apart
+    const { loses, delays } = shape.weather
+    const hasSameDate = (): boolean => skewMsOf(brokers.map(({ clock }) => clock)) < skewMsMax
     this.#invariants = invariants((name, message) => world.violate(name, message), {
-      alwaysSynced: shape.flush === 'always', apart: shape.apart, isSound: shape.leadersStay ? isSound : undefined, putBackFromMs: broker => brokers[broker - 1]!.clock.putBackFromMs
+      alwaysSynced: shape.flush === 'always',
+      apart: shape.apart,
+      isSound: shape.leadersStay ? broker => nemesis.isSound(broker) : undefined,
+      putBackFromMs: broker => brokers[broker - 1]!.clock.putBackFromMs,
+      nowMs: () => world.nowMs,
+      soundFromMs: () => loses + delays === 0 && hasSameDate() ? nemesis.soundFromMs : Infinity,
+      hasAged: () => world.noted('week-passes', 0) > 0,
+      hasIoFailed: () => brokers.some(({ number }) => world.noted('io-failed', number) > 0),
+      isBelowFloor: broker => brokers[broker - 1]!.freeBytes < (shape.delays?.floorBytes ?? 0) / 4,
+      transactionTimeoutMs: shape.transactions?.timeoutMs ?? Infinity,
+      metadataChangesMax: shape.config.raftControllerSnapshotFreq ?? Infinity,
+      snapshotBytesMin: shape.snapshotBytesMin
     })
     this.#told = listenersOf(this.#invariants)
     this.onAcknowledged = (topicId, partition, batch) => {
@@ -227,6 +244,29 @@ export class Watch {
     }
   }
 
+  /** How many batches were committed in all logs but the metadata log, apart from those that begin a term. */
+  get writes (): number {
+    let count = 0
+    for (const { isMetadata, committed } of this.#groups.values()) {
+      if (!isMetadata) count += committed.filter(({ term }, index) => term === committed[index - 1]?.term).length
+    }
+    return count
+  }
+
+  /** Call it when no log has grown for several rounds of retention. */
+  rest (which: 'partitions' | 'coordinators'): void {
+    for (const group of this.#groups.values()) {
+      for (const view of group.replicas.values()) {
+        const replica = this.#replicas.get(view)
+        if (replica === undefined || group.isMetadata || view.life !== this.#brokers[view.broker - 1]!.life) continue
+        const isCoordinator = replica.state.appliedEnd !== undefined
+        if (isCoordinator !== (which === 'coordinators')) continue
+        const stateBytes = isCoordinator ? replica.snapshot().length : undefined
+        for (const invariant of this.#told.rested) invariant.rested(group, view, stateBytes)
+      }
+    }
+  }
+
   /** A broker gives up its replica: it belongs to another one now, or its topic is gone. What it held is no promise any more. */
   #removed (disk: FaultyDisk, path: string): void {
     const broker = this.#brokers.find(broker => broker.disk === disk)
@@ -264,6 +304,7 @@ export class Watch {
     }
     const before = group.replicas.get(broker.number)
     const view = new ReplicaView(group, broker.number, log)
+    view.life = broker.life
     for (const segment of log.segments) {
       const bytes = broker.disk.peek(segmentPath(log.directory, segment.base, 'log'))
       for (let at = 0; at < segment.writtenSize; at += batchBytesOf(bytes, at)) {

@@ -11,6 +11,9 @@ const findVersion = 4
 /** The first one who asks waits until there is a topic for what is asked about. */
 const findMs = 8000
 const retryMs = 200
+const lateMsMax = 4000
+/** The client's timeout for a request that is held up: short, so that much happens before the request arrives. */
+const givenUpMs = 100
 /** Longer than any broker is silent, shorter than a session. */
 const requestMs = 3000
 
@@ -18,9 +21,12 @@ export class Coordinator {
   readonly #client: SimClient
   readonly #keyType: number
   readonly #key: string
+  readonly #lateShare: number
   #server: Server | undefined
 
-  constructor (client: SimClient, keyType: number, key: string) {
+  /** @param lateShare  the share of requests that are held up in the network until long after the client gave up */
+  constructor (client: SimClient, keyType: number, key: string, lateShare = 0) {
+    this.#lateShare = lateShare
     this.#client = client
     this.#keyType = keyType
     this.#key = key
@@ -30,11 +36,13 @@ export class Coordinator {
   ask<A extends AnyApi> (api: A, version: number, request: () => RequestToWrite<A>, errorOf: (response: NonNullable<Answer<A>>) => number, done: (response: Answer<A>) => void, patienceMs = requestMs): void {
     const server = this.#server
     if (server === undefined) return this.#find(() => this.ask(api, version, request, errorOf, done, patienceMs))
+    const isLate = this.#client.chance.next() < this.#lateShare
+    if (isLate) this.#client.holdUp(server, lateMsMax * this.#client.chance.next())
     this.#client.call(server, api, version, request(), response => {
       const errorCode = response === undefined ? ErrorCode.NOT_COORDINATOR : errorOf(response)
       if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) this.#server = undefined
       done(response)
-    }, patienceMs)
+    }, isLate ? givenUpMs : patienceMs)
   }
 
   #find (done: () => void): void {

@@ -18,6 +18,8 @@ import type { Answer, SimClient } from './sim-client.ts'
 export interface JobsOptions {
   readonly shape: JobsShape
   readonly name: string
+  /** Tokens count from here, so that no two clusters of a run have the same one. */
+  readonly firstToken: number
   readonly client: (role: string, topic: string) => SimClient
   readonly ledger: Ledger
   readonly tell: (what: (invariant: Invariant) => void) => void
@@ -38,12 +40,11 @@ export class Jobs {
   readonly #options: JobsOptions
   readonly #putters: readonly SimClient[]
   readonly #workers: readonly SimClient[]
-  readonly #keeper: SimClient
+  readonly #keepers: readonly SimClient[]
   readonly #last: SimClient
-  readonly #ttrMs = new WeakMap<JobHeld, number>()
   #stopped = false
   #open = 0
-  #token = 0
+  #token: number
   #number = 0
   /** Since all faults are over. */
   #taken = 0
@@ -52,9 +53,10 @@ export class Jobs {
   constructor (options: JobsOptions) {
     const { shape, client } = options
     this.#options = options
+    this.#token = options.firstToken
     this.#putters = Array.from({ length: shape.putters }, (_, i) => client(`putter-${i}`, jobsTopic.name))
     this.#workers = Array.from({ length: shape.workers }, (_, i) => client(`worker-${i}`, jobsTopic.name))
-    this.#keeper = client('keeper', jobsTopic.name)
+    this.#keepers = ['keeper-0', 'keeper-1'].map(role => client(role, jobsTopic.name))
     this.#last = client('last-worker', jobsTopic.name)
   }
 
@@ -85,7 +87,7 @@ export class Jobs {
       tube: tubes[client.below(tubes.length)]!,
       priority: client.below(4),
       delayMs: client.chance.next() < 0.7 ? 0 : client.below(4000),
-      ttrMs: 1000 + client.below(8000),
+      ttrMs: 1000 + client.below(this.#options.shape.ttrMsMax - 1000),
       ownId: ownIds[client.below(ownIds.length)]!,
       body: Buffer.from(`${this.#number++} ${'x'.repeat(client.below(bytesMax))}`)
     }))
@@ -127,7 +129,7 @@ export class Jobs {
       const askedMs = client.world.nowMs
       this.#finish(client, held, { to: to.extended }, isDone => {
         if (isDone !== true) return
-        held.untilMs = Math.max(held.untilMs, askedMs + this.#ttrMs.get(held)! * clockShare)
+        held.untilMs = Math.max(held.untilMs, askedMs + held.ttrMs)
         client.later(500, () => this.#delete(client, held))
       })
     } // else it says nothing more
@@ -141,12 +143,28 @@ export class Jobs {
     })
   }
 
-  /** Somebody kicks what is buried, and now and then pauses a tube. */
+  /** Two clients kick what is buried, and now and then pause a tube at the same moment. */
   #keep (): void {
-    const client = this.#keeper
     if (this.#stopped) return
-    const change = client.chance.next() < 0.8 ? { kick: 1 + client.below(10) } : { pauseMs: client.below(2) * client.below(3000) }
-    this.#call(client, jobTubes, { tube: tubes[client.below(tubes.length)]!, ...change }, () => { client.later(4 * this.#options.shape.pauseMs, () => this.#keep()) })
+    const first = this.#keepers[0]!
+    const tube = tubes[first.below(tubes.length)]!
+    const pauses = first.chance.next() < 0.25
+    let open = this.#keepers.length
+    const done = (): void => { if (--open === 0) first.later(4 * this.#options.shape.pauseMs, () => this.#keep()) }
+    for (const client of this.#keepers) {
+      if (pauses) this.#pause(client, tube, done)
+      else this.#call(client, jobTubes, { tube, kick: 1 + client.below(5) }, done)
+    }
+  }
+
+  #pause (client: SimClient, tube: string, done: () => void): void {
+    const pauseMs = client.chance.next() < 0.2 ? 0 : 100 * (1 + client.below(20))
+    const askedMs = client.world.nowMs
+    this.#call(client, jobTubes, { tube, pauseMs }, answer => {
+      const isPaused = answer?.errorCode === ErrorCode.NONE && pauseMs > 0
+      if (isPaused) this.#options.tell(invariant => invariant.tubePaused?.({ tube, pauseMs, askedMs }))
+      done()
+    })
   }
 
   // ---- when all is over
@@ -186,11 +204,17 @@ export class Jobs {
     this.#call(client, jobReserve, { tubes, limit, token, maxWaitMs }, answer => {
       if (answer?.errorCode !== ErrorCode.NONE) return done(undefined, token)
       const fromMs = client.world.nowMs
-      const held = answer.jobs.map(({ id, ttrMs, body }): JobHeld => {
-        const job = { place: this.#options.name, id, token, worker: client.name, text: Buffer.from(body).toString(), askedMs, fromMs, untilMs: askedMs + ttrMs * clockShare }
-        this.#ttrMs.set(job, ttrMs)
-        return job
-      })
+      const held = answer.jobs.map(({ id, ttrMs, body }): JobHeld => ({
+        place: this.#options.name,
+        id,
+        token,
+        worker: client.name,
+        text: Buffer.from(body).toString(),
+        askedMs,
+        fromMs,
+        ttrMs: ttrMs * clockShare,
+        untilMs: askedMs + ttrMs * clockShare
+      }))
       client.world.note('jobs', 0, () => `${client.name}: has ${held.map(({ id }) => id).join(' ')} with token ${token}`)
       for (const job of held) this.#options.tell(invariant => invariant.jobHeld?.(job))
       done(held, token)

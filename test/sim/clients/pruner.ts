@@ -1,6 +1,7 @@
 /**
  * Writes to a topic of its own and deletes what it wrote, so that there are logs that do not begin at 0 and followers that must begin
- * anew. What was deleted with success stays deleted: looked at when all faults are over.
+ * anew. What was deleted with success stays deleted: looked at when all faults are over. If the topic is
+ * deduplicated, a message that is sent again is left out, also after it was deleted.
  */
 import { ErrorCode } from '../../../src/base/error-code.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
@@ -13,6 +14,7 @@ const produceVersion = 9
 const timeoutMs = 2000
 const earliest = -2
 const valueBytes = 200
+const repeatedShare = 0.3
 
 export class Pruner {
   readonly #client: SimClient
@@ -21,12 +23,17 @@ export class Pruner {
   #end = 0
   /** All below was deleted with success. */
   #deleted = 0
+  readonly #isDeduplicated: boolean
+  /** The messages that were acknowledged. */
+  readonly #stored: Array<{ readonly number: number, readonly offset: number }> = []
+  #number = 0
   #stopped = false
   /** What is there after the last fault was looked at. */
   done = false
 
   /** @param pauseMs  between two requests, about */
-  constructor (client: SimClient, pauseMs: number) {
+  constructor (client: SimClient, pauseMs: number, isDeduplicated: boolean) {
+    this.#isDeduplicated = isDeduplicated
     this.#client = client
     this.#pauseMs = pauseMs
   }
@@ -48,13 +55,27 @@ export class Pruner {
 
   #write (): void {
     const client = this.#client
-    const records = buildBatch({ records: [{ value: 'x'.repeat(valueBytes) }], timestamp: 1_700_000_000_000 + Math.floor(client.world.nowMs) })
+    const repeats = this.#isDeduplicated && client.chance.next() < repeatedShare
+    const repeated = repeats ? this.#stored[client.below(this.#stored.length)] : undefined
+    const number = repeated?.number ?? this.#number++
+    const value = String(number).padEnd(valueBytes, 'x')
+    const records = buildBatch({ records: [{ value }], timestamp: 1_700_000_000_000 + Math.floor(client.world.nowMs) })
     const request = { acks: -1, timeoutMs, topics: [{ name: client.topic, partitions: [{ index: 0, records }] }] }
     client.call(client.leaderOf(0)!, produce, produceVersion, request, response => {
       const answer = response?.topics[0]?.partitions[0]
-      if (answer?.errorCode === ErrorCode.NONE) this.#end = Math.max(this.#end, answer.baseOffset + 1)
+      if (answer?.errorCode === ErrorCode.NONE) this.#acknowledged(number, answer.baseOffset, repeated?.offset)
       this.#goOn(answer?.errorCode)
     })
+  }
+
+  /** @param firstOffset  where the message was stored before, if it is a repetition */
+  #acknowledged (number: number, offset: number, firstOffset: number | undefined): void {
+    const { world, topic } = this.#client
+    this.#end = Math.max(this.#end, offset + 1)
+    if (firstOffset === undefined) this.#stored.push({ number, offset })
+    else if (offset !== firstOffset) {
+      world.violate('RepetitionLeftOut', `${topic}: message ${number} of offset ${firstOffset} is stored again at ${offset}`)
+    }
   }
 
   #delete (): void {

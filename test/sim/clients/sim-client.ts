@@ -97,6 +97,11 @@ export class SimClient {
     line.call(api, version, request, done, patienceMs)
   }
 
+  /** Delays what is sent next over the present connection to a broker, if there is one. */
+  holdUp (server: Server, ms: number): void {
+    this.#lines.get(server)?.connection.holdUp(ms)
+  }
+
   /** Sends a request that has no answer. */
   send<A extends AnyApi> (server: Server, api: A, version: number, request: RequestToWrite<A>): void {
     let line = this.#lines.get(server)
@@ -133,7 +138,7 @@ export class SimClient {
 class Line {
   readonly #client: SimClient
   readonly #net: ClientNetwork
-  readonly #connection: ClientConnection
+  readonly connection: ClientConnection
   readonly #pending: Pending[] = []
   #correlationNext = 1
   #kept: Uint8Array = nothing
@@ -142,13 +147,13 @@ class Line {
   constructor (client: SimClient, net: ClientNetwork, server: Server) {
     this.#client = client
     this.#net = net
-    this.#connection = net.connect(server, { received: bytes => this.#received(bytes), closed: () => this.#end() })
+    this.connection = net.connect(server, { received: bytes => this.#received(bytes), closed: () => this.#end() })
   }
 
   call<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>, done: (response: Answer<A>) => void, patienceMs: number): void {
     const correlationId = this.send(api, version, request)
     const patience = this.#client.later(patienceMs, () => {
-      this.#connection.close()
+      this.connection.close()
       this.#end()
     })
     this.#pending.push({ correlationId, api, version, done, patience })
@@ -158,7 +163,7 @@ class Line {
     const correlationId = this.#correlationNext++
     writeRequest(writer, api, version, { correlationId, clientId: this.#client.name }, request)
     const pieces = writer.finish()
-    this.#connection.send(this.#net.arena.copy(pieces))
+    this.connection.send(this.#net.arena.copy(pieces))
     writer.takeBack(pieces)
     return correlationId
   }

@@ -11,6 +11,8 @@ export interface TransactionalIdOptions extends InstanceOptions {
   readonly client: (instance: number) => SimClient
   /** Between two changes of instances, about. */
   readonly changePauseMs: number
+  /** See `TransactionsShape.absenceMax`. */
+  readonly absenceMax: number
 }
 
 const retryMs = 200
@@ -40,6 +42,7 @@ export class TransactionalId {
     this.#isCalm = true
     this.committed = 0
     for (const instance of this.#instances.slice(0, -1)) instance.vanish()
+    if (this.#instances.at(-1)?.isGone === true) this.#begin()
   }
 
   stop (): void {
@@ -70,7 +73,7 @@ export class TransactionalId {
 
   #change (): void {
     const client = this.#client
-    const { changePauseMs, timeoutMs } = this.#options
+    const { changePauseMs, timeoutMs, absenceMax } = this.#options
     client.later(changePauseMs * 2 * client.chance.next(), () => {
       if (this.#isCalm || this.#stopped) return
       const instance = this.#instances.at(-1)!
@@ -78,7 +81,7 @@ export class TransactionalId {
       if (kind === 0) instance.vanish()
       else if (kind === 1) instance.sleep(timeoutMs * client.chance.next())
       const count = this.#instances.length
-      client.later(kind === 2 ? 0 : timeoutMs * 1.5 * client.chance.next() ** 2, () => {
+      client.later(kind === 2 ? 0 : timeoutMs * absenceMax * client.chance.next() ** 2, () => {
         if (this.#instances.length === count) this.#begin()
         this.#change()
       })

@@ -34,6 +34,10 @@ export interface TransactionalProducerOptions {
   /** 1 or 2. */
   readonly version: number
   readonly timeoutMs: number
+  /** See `TransactionsShape.lateShare`. */
+  readonly lateShare: number
+  /** How much the dates of brokers have differed: a new coordinator may end a transaction so much too early. */
+  readonly skewMs: () => number
   /** Between two transactions, about. */
   readonly pauseMs: number
   readonly batchesMax: number
@@ -108,7 +112,7 @@ export class TransactionalProducer {
     this.#client = options.client
     this.#input = options.input?.(options.client)
     this.#versions = versions[options.version as 1 | 2]
-    this.#coordinator = new Coordinator(options.client, CoordinatorKey.transaction, options.transactionalId)
+    this.#coordinator = new Coordinator(options.client, CoordinatorKey.transaction, options.transactionalId, options.lateShare)
   }
 
   start (): void {
@@ -120,6 +124,7 @@ export class TransactionalProducer {
     this.#stopped = true
   }
 
+  get isGone (): boolean { return this.#isGone }
   get isIdle (): boolean { return this.#isGone || (this.#stopped && this.#transaction === undefined) }
 
   /** It does nothing for a while, and goes on as if it had not been away. */
@@ -322,7 +327,8 @@ export class TransactionalProducer {
   // ---- how it ends
 
   get #isLate (): boolean {
-    return this.#wasLate || this.#client.world.nowMs - this.#openMs >= this.#options.timeoutMs * clockShare
+    const { timeoutMs, skewMs } = this.#options
+    return this.#wasLate || this.#client.world.nowMs - this.#openMs + skewMs() >= timeoutMs * clockShare
   }
 
   #tellReason (errorCode: number): void {

@@ -29,6 +29,7 @@ export interface TransactionsOptions extends LedgerOptions {
   readonly client: (role: string) => SimClient
   readonly ledger: Ledger
   readonly followers: boolean
+  readonly skewMs: () => number
   readonly recordsMax: number
   readonly valueBytesMax: number
   readonly onBatch: OnBatch
@@ -53,12 +54,13 @@ export class Transactions {
   #chainEnds: ReadonlyMap<number, number> | undefined
 
   constructor (options: TransactionsOptions) {
-    const { shape, name, world, client, ledger, followers, recordsMax, valueBytesMax, onBatch, tell } = options
+    const { shape, name, world, client, ledger, followers, recordsMax, valueBytesMax, onBatch, tell, skewMs } = options
     const { partitions, ids, plainProducers, pauseMs, timeoutMs, batchesMax, changePauseMs, copiers } = shape
+    const timing = { timeoutMs, pauseMs, changePauseMs, skewMs, lateShare: shape.lateShare, absenceMax: shape.absenceMax }
     this.#options = options
     const keys = this.#keys = Array.from({ length: partitions }, (_, partition) => ledger.history.addKey(`${name} transfers/${partition}`))
     const committed = this.#committed = new CommittedLedger(world, { ...options, all: ledger.history, keys })
-    const common = { ledger, committed, keys, place: name, timeoutMs, pauseMs, batchesMax, recordsMax, valueBytesMax, changePauseMs, tell }
+    const common = { ...timing, ledger, committed, keys, place: name, batchesMax, recordsMax, valueBytesMax, tell }
     const idsFrom = (first: number, count: number, more: object): TransactionalId[] => Array.from({ length: count }, (_, i) => new TransactionalId({
       ...common, ...more, client: instance => client(`transactor-${first + i}.${instance}`), transactionalId: this.#idOf(first + i)
     }))

@@ -108,7 +108,7 @@ export const machineFaults: readonly FaultKind[] = [
     name: 'full-disk',
     lastsMs: 8000,
     begin: (_field, broker, strength) => {
-      broker.room(Math.floor((1 - strength) * 4096))
+      broker.room(Math.floor((1 - strength) ** 5 * (48 << 10)))
       return () => broker.room(Infinity)
     }
   },

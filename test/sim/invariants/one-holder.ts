@@ -1,16 +1,38 @@
-/** While a worker has a job nobody else has it: until it says what becomes of it, or its time is over. */
+/**
+ * While a worker has a job nobody else has it: until it says what becomes of it, or its time is over.
+ * The time begins when the reservation is committed.
+ */
 import type { JobHeld } from '../job-told.ts'
-import type { Invariant, Violate } from '../invariant.ts'
+import { Changed } from '../../../src/pending/entries.ts'
+import { RowState } from '../../../src/pending/rows.ts'
+import { ControlType } from '../../../src/record/control-types.ts'
+import type { GroupView } from '../group-view.ts'
+import type { Invariant, Promises, Violate } from '../invariant.ts'
+import { CommittedRows, type Counted } from '../pending-view.ts'
 
 export class OneHolder implements Invariant {
   readonly #violate: Violate
   readonly #holds = new Map<string, JobHeld[]>()
+  readonly #promises: Promises
+  readonly #rows = new CommittedRows((_group, counted) => this.#committed(counted))
+  /** By job and token. */
+  readonly #byToken = new Map<string, JobHeld>()
+  /** By job and token, when the reservation was first committed. */
+  readonly #reservedMs = new Map<string, number>()
 
-  constructor (violate: Violate) {
+  constructor (violate: Violate, promises: Promises) {
     this.#violate = violate
+    this.#promises = promises
+  }
+
+  moved (group: GroupView): void {
+    this.#rows.follow(group)
   }
 
   jobHeld (held: JobHeld): void {
+    const reservation = `${held.id}/${held.token}`
+    this.#byToken.set(reservation, held)
+    held.untilMs = Math.max(held.untilMs, (this.#reservedMs.get(reservation) ?? 0) + held.ttrMs)
     const key = `${held.place}/${held.id}`
     const { fromMs } = held
     // An answer that comes late says nothing of the present.
@@ -20,5 +42,17 @@ export class OneHolder implements Invariant {
       return this.#violate('OneHolder', `${held.place}: ${held.worker} got job ${held.id}, which ${other.worker} has until ${(other.untilMs / 1000).toFixed(3)}`)
     }
     this.#holds.set(key, [...others, held])
+  }
+
+  #committed ({ type, id, state, token, which, row }: Counted): void {
+    if (type !== ControlType.change || (which & Changed.state) === 0) return
+    const nowMs = this.#promises.nowMs()
+    const held = row?.state === RowState.reserved ? this.#byToken.get(`${id}/${row.token}`) : undefined
+    if (held !== undefined && held.untilMs > nowMs) {
+      const earlyMs = Math.round(held.untilMs - nowMs)
+      this.#violate('OneHolder', `${held.place}: job ${id} is taken from ${held.worker} ${earlyMs} ms too early`)
+    }
+    const reservation = `${id}/${token}`
+    if (state === RowState.reserved && !this.#reservedMs.has(reservation)) this.#reservedMs.set(reservation, nowMs)
   }
 }

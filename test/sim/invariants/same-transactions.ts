@@ -1,12 +1,14 @@
 /** Each replica knows of its log's transactions what the log says: which are open, what was aborted, and how many of a producer have ended. */
 import type { GroupView, ReplicaView } from '../group-view.ts'
-import type { Invariant, Violate } from '../invariant.ts'
+import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { transactionsIn, transactionsOf } from '../transaction-view.ts'
 
 export class SameTransactions implements Invariant {
   readonly #violate: Violate
+  readonly #promises: Promises
 
-  constructor (violate: Violate) {
+  constructor (violate: Violate, promises: Promises) {
+    this.#promises = promises
     this.#violate = violate
   }
 
@@ -16,7 +18,8 @@ export class SameTransactions implements Invariant {
     const found = transactionsOf(snapshot)
     const right = transactionsIn(entries, found?.settledEnd ?? 0, found?.filedEnd ?? 0)
     if (found === undefined && right.open.size === 0 && right.numbers.size === 0) return
-    const wrong = differenceOf('open', found?.open, right.open) ?? differenceOf('aborted', found?.aborted, right.aborted) ?? wrongNumber(found?.numbers, right.numbers)
+    const wrong = differenceOf('open', found?.open, right.open) ?? differenceOf('aborted', found?.aborted, right.aborted) ??
+      (this.#promises.hasAged() ? undefined : wrongNumber(found?.numbers, right.numbers))
     if (wrong !== undefined) this.#violate('SameTransactions', `${group.name}: by its log, ${wrong} broker ${broker}`)
   }
 }

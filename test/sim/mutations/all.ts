@@ -16,6 +16,7 @@ import { endReservationsEarly, forgetNumbers } from './jobs.ts'
 import { keepCutDeletions, keepOwnDeletions } from './keep-cut-deletions.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
+import { ordinaryLife } from './ordinary-life.ts'
 import { deliverBeforeFold, deliverByTicks, deliverForOldLead, pickWithoutMark } from './pending-deliveries.ts'
 import { forgetPutSequences, ignoreCarried, leaveOutFiller, removeBodies, splitJoined } from './pending-store.ts'
 import { readUnconfirmedOffsets } from './read-unconfirmed-offsets.ts'
@@ -87,7 +88,8 @@ export const mutations: readonly Mutation[] = [
   trustOldYes,
   fetchPendingOffsets,
   takeOffsetsOfOthers,
-  forgetMessages
+  forgetMessages,
+  ...ordinaryLife
 ]
 
 /** @throws Error  there is none of that name */

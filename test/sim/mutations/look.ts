@@ -28,7 +28,7 @@ export async function look (seed: number, mutation: Mutation): Promise<string | 
   // A script that stalls is no verdict of an invariant.
   if (found === undefined || found.by === 'ScriptPlayed') return undefined
   const where = `${finderOf(mutation)}, seed ${seed}`
-  if (/\b(Type|Reference)Error\b/.test(found.text)) throw new Error(`${mutation.name} is broken in ${where}: ${found.text}`)
+  if (failsItself.test(found.text)) throw new Error(`${mutation.name} is broken in ${where}: ${found.text}`)
   if (!sound.has(where)) {
     const without = await run(seed, mutation)
     if (without !== undefined) throw new Error(`${where} fails without a planted bug: ${without.by}: ${without.text}`)
@@ -36,6 +36,9 @@ export async function look (seed: number, mutation: Mutation): Promise<string | 
   }
   return found.by
 }
+
+/** An error whose stack begins in the planted code. */
+const failsItself = /(Type|Reference)Error.*\n.*\/mutations\//
 
 /** Runs that are known to pass without a bug. Most bugs share theirs with others. */
 const sound = new Set<string>()

@@ -27,3 +27,15 @@ export function overrideGetter<T extends object, K extends keyof T> (prototype: 
   Object.defineProperty(prototype, name, { ...truth, get: make(truth.get!) })
   return () => { Object.defineProperty(prototype, name, truth) }
 }
+
+/** Plants something only for the time of each call of one method. */
+export function overrideWithin<T extends object> (prototype: T, name: keyof T, plant: () => () => void): () => void {
+  return override(prototype, name, truth => function (this: T, ...args: unknown[]) {
+    const takeOut = plant()
+    try {
+      return (truth as (...args: unknown[]) => unknown).apply(this, args)
+    } finally {
+      takeOut()
+    }
+  } as T[keyof T])
+}

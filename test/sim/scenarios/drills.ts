@@ -1,25 +1,6 @@
 /** Scenarios that press hard on one part of the broker, so that most of their seeds find the planted bugs there. */
-import type { DelaysShape, JobsShape, Shape, TransactionsShape } from '../swarm.ts'
-import { producers, type Scenario, type Step, times } from './scenario.ts'
-
-/** The main topic is not what these scenarios are about. */
-const quiet: Partial<Shape> = { producers: producers(1, 1000), consumers: 0 }
-const delays: DelaysShape = { partitions: 1, producers: [true, true], askers: 2, pauseMs: 120, bodiesMs: 0, retention: undefined }
-const jobs: JobsShape = { putters: 1, workers: 4, pauseMs: 200, bodiesMs: 0 }
-const transactions: TransactionsShape = {
-  partitions: 1,
-  ids: 3,
-  plainProducers: 0,
-  pauseMs: 100,
-  batchesMax: 4,
-  copiers: 0,
-  restless: false,
-  epochMax: 32_766,
-  questionsMax: 1000,
-  timeoutMs: 4000,
-  changePauseMs: 3000
-}
-const groups = { groups: 2, members: 3, pauseMs: 150, restless: false }
+import { delays, groups, jobs, producers, quiet, transactions } from './clients.ts'
+import { type Scenario, type Step, times } from './scenario.ts'
 
 /** The leader goes on appending what it cannot commit, and has to cut that off when it is back. */
 const isolateLeader: readonly Step[] = [{ fault: 'isolated', on: 'leader', forMs: 1500 }, { waitMs: 700 }]

@@ -1,6 +1,7 @@
 /** Plays the script of a scenario. A step that cannot happen ends the run with a violation of `ScriptPlayed`. */
 import { ErrorCode } from '../../../src/base/error-code.ts'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
+import { electLeaders } from '../../../src/protocol/apis/elect-leaders.ts'
 import type { SimClient } from '../clients/sim-client.ts'
 import type { Battlefield } from '../faults/fault-kind.ts'
 import type { GroupView } from '../group-view.ts'
@@ -22,7 +23,7 @@ const stepMsMax = 90_000
 /** Each step begins up to this much later, so that seeds differ in what is in flight. */
 const jitterMs = 50
 const retryMs = 100
-const moveTimeoutMs = 2000
+const timeoutMs = 2000
 const fixedRoles: readonly Role[] = ['first', 'second', 'third']
 const spareRoles: readonly Role[] = ['spare', 'other spare']
 
@@ -64,6 +65,7 @@ export class Player {
       this.#wait(jitterMs * this.#field.chance.next())
       if ('fault' in step) this.#strike(step)
       else if ('moveTo' in step) this.#move(step)
+      else if ('handTo' in step) this.#handOver(this.#brokerOf(step.handTo))
       else if ('waitMs' in step) this.#wait(step.waitMs)
       else {
         const { number } = this.#brokerOf(step.on)
@@ -90,21 +92,40 @@ export class Player {
   }
 
   #move ({ moveTo, waits = true }: MoveStep): void {
-    const { client } = this.#options
     const replicas = moveTo.map(role => this.#brokerOf(role).number)
-    const request = { timeoutMs: moveTimeoutMs, topics: [{ name: client.topic, partitions: [{ index: 0, replicas }] }] }
-    let isAccepted = false
-    const ask = (): void => client.call(client.anyServer(), alterPartitionReassignments, 1, request, response => {
-      isAccepted = response?.errorCode === ErrorCode.NONE && response.topics[0]?.partitions[0]?.errorCode === ErrorCode.NONE
-      if (!isAccepted) client.later(retryMs, ask)
-    })
-    ask()
-    this.#until(`the move to ${replicas.join(' ')} is accepted`, () => isAccepted)
+    this.#reassign(replicas)
     if (!waits) return
     this.#until(`the voters are ${replicas.join(' ')}`, () => {
       const { voters, outgoing } = this.#group.newestConfiguration()!.configuration
-      return outgoing.length === 0 && voters.length === replicas.length && voters.every(voter => replicas.includes(voter))
+      return outgoing.length === 0 && String(voters.toSorted()) === String(replicas.toSorted())
     })
+  }
+
+  /** Makes the broker the preferred leader, and asks for its election. */
+  #handOver (broker: SimBroker): void {
+    const { client } = this.#options
+    this.#reassign([broker.number, ...this.#voters.filter(voter => voter !== broker.number)])
+    const request = { electionType: 0, topics: [{ name: client.topic, partitions: [0] }], timeoutMs }
+    let isOver = false
+    const ask = (): void => {
+      if (!isOver) client.call(client.anyServer(), electLeaders, 2, request, () => { client.later(retryMs, ask) })
+    }
+    ask()
+    this.#until(`broker ${broker.number} leads`, () => this.#leader === broker)
+    isOver = true
+  }
+
+  #reassign (replicas: readonly number[]): void {
+    const { client } = this.#options
+    const request = { timeoutMs, topics: [{ name: client.topic, partitions: [{ index: 0, replicas }] }] }
+    let isAccepted = false
+    const ask = (): void => client.call(client.anyServer(), alterPartitionReassignments, 1, request, response => {
+      const errorCode = response?.topics[0]?.partitions[0]?.errorCode
+      isAccepted = response?.errorCode === ErrorCode.NONE && errorCode === ErrorCode.NONE
+      if (!isAccepted) client.later(retryMs, ask)
+    })
+    ask()
+    this.#until(`the replicas ${replicas.join(' ')} are accepted`, () => isAccepted)
   }
 
   /** In a cluster, a broker's number is that of its member. */

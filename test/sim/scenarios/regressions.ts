@@ -1,5 +1,6 @@
 /** The sequences of faults that once broke the product. Each comment says what went wrong, and where it was mended. */
-import { producers, type Scenario, type Step, times } from './scenario.ts'
+import { jobs, producers, quiet } from './clients.ts'
+import { type Scenario, type Step, times } from './scenario.ts'
 
 const pause = (waitMs: number): Step => ({ waitMs })
 const unsynced = { flush: 'os' } as const
@@ -104,7 +105,7 @@ export const regressions = {
   'first-batch-refused': {
     story: 'new producers send several batches at once to a leader whose disk is full now and then',
     shape: { replicas: 1, producers: producers(3, 5), partitions: 4, recordsMax: 1 },
-    script: times(4, { fault: 'full-disk', on: 'first', strength: 0.9, forMs: 200 }, pause(200))
+    script: times(4, { fault: 'full-disk', on: 'first', strength: 0.65, forMs: 200 }, pause(200))
   },
   // It voted before those that held everything had reached each other, and acknowledged writes were lost
   // (raft/amnesia.ts).
@@ -216,7 +217,7 @@ export const regressions = {
   'late-votes': {
     story: 'the votes of a follower wait on its links for seconds, while the group is idle',
     subject: 'metadata',
-    shape: { producers: producers(1, 1000), consumers: 0, leadersStay: true },
+    shape: { ...quiet, leadersStay: true },
     script: [pause(4000), ...times(2, { fault: 'deaf', on: 'second', forMs: 3900 }, pause(1000))]
   },
   // It found everybody silent, fenced them, and took over what they led (unreachable-leaders.ts).
@@ -238,7 +239,7 @@ export const regressions = {
   'late-reservation': {
     story: 'requests for jobs arrive after their workers have repeated them over new connections',
     subject: 'jobs',
-    shape: { producers: producers(1, 1000), consumers: 0, jobs: { putters: 2, workers: 4, pauseMs: 150, bodiesMs: 30 } },
+    shape: { ...quiet, jobs: { ...jobs, putters: 2, bodiesMs: 30 } },
     script: times(2, { fault: 'pause', on: 'leader', forMs: 300 }, { fault: 'clients-cut-off', on: 'leader', forMs: 4200 }, pause(1500))
   }
 } as const satisfies Record<string, Scenario>

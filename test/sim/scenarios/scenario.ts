@@ -3,6 +3,7 @@
  * the product or of the swarm cannot turn it into a different story.
  */
 import { newestLevel, type Shape, shortSchedule } from '../swarm.ts'
+import { producers } from './clients.ts'
 
 /** The Raft group that a script is about: the metadata log, or partition 0 of a topic. */
 export type Subject = 'metadata' | 'main' | 'pruned' | 'delays' | 'transfers' | 'groups' | 'jobs' | 'transactions'
@@ -35,6 +36,8 @@ export interface MoveStep {
 export type Step =
   | FaultStep
   | MoveStep
+  /** Has the leader hand over to another voter, and waits until that one leads. */
+  | { readonly handTo: Role }
   | { readonly waitMs: number }
   /** Waits until the trace has had this note about a broker since the script began. */
   | { readonly awaitNote: string, readonly on: Role }
@@ -53,11 +56,6 @@ export function times (count: number, ...steps: readonly Step[]): Step[] {
   return Array.from({ length: count }, () => steps).flat()
 }
 
-/** Returns idempotent producers that wait about `pauseMs` between two batches. */
-export function producers (count: number, pauseMs: number): Shape['producers'] {
-  return Array.from({ length: count }, () => ({ idempotent: true, acks: -1, inFlightMax: 3, pauseMs }))
-}
-
 /** Three brokers with one replicated partition, and no faults but those of the script. */
 const plainShape: Shape = {
   ...shortSchedule,
@@ -67,6 +65,8 @@ const plainShape: Shape = {
   faultCount: 0,
   level: newestLevel,
   pingMs: 250,
+  ages: false,
+  snapshotBytesMin: 4096,
   internalPartitions: 1,
   brokers: 3,
   apart: false,

@@ -1,0 +1,41 @@
+/** A pause of a tube is acknowledged only when an entry with its length is committed. */
+import { RowState } from '../../../src/pending/rows.ts'
+import { ControlType } from '../../../src/record/control-types.ts'
+import { baseTimestampOf } from '../../../src/record/record-batch.ts'
+import type { GroupView } from '../group-view.ts'
+import type { Invariant, Promises, Violate } from '../invariant.ts'
+import type { TubePaused } from '../job-told.ts'
+import { CommittedRows, type Counted } from '../pending-view.ts'
+
+/** The batch gets its timestamp a moment after the pause got its end. */
+const toleranceMs = 40
+
+export class PauseIsCommitted implements Invariant {
+  readonly #violate: Violate
+  readonly #promises: Promises
+  readonly #rows = new CommittedRows((_group, counted) => this.#note(counted))
+  readonly #committed: Array<{ readonly tube: string, readonly pauseMs: number, readonly atMs: number }> = []
+
+  constructor (violate: Violate, promises: Promises) {
+    this.#violate = violate
+    this.#promises = promises
+  }
+
+  moved (group: GroupView): void {
+    this.#rows.follow(group)
+  }
+
+  tubePaused ({ tube, pauseMs, askedMs }: TubePaused): void {
+    const since = this.#committed.filter(one => one.tube === tube && one.atMs >= askedMs)
+    if (since.some(one => Math.abs(one.pauseMs - pauseMs) <= toleranceMs)) return
+    this.#violate('PauseIsCommitted', `a pause of ${pauseMs} ms of tube ${tube} is acknowledged and not committed`)
+  }
+
+  #note (counted: Counted): void {
+    const { type, due, entry, row } = counted
+    const pause = type === ControlType.put ? counted : type === ControlType.change ? row : undefined
+    if (pause?.state !== RowState.pause) return
+    const pauseMs = due - baseTimestampOf(entry.hidden!, 0)
+    this.#committed.push({ tube: pause.tube, pauseMs, atMs: this.#promises.nowMs() })
+  }
+}

@@ -1,0 +1,143 @@
+/** Bugs that need no crash to show: a slow or full disk, a planned change of leaders, or a long time is enough. */
+import { JobEntries } from '../../../src/actors/jobs/job-entries.ts'
+import { JobQueue } from '../../../src/actors/jobs/job-queue.ts'
+import { Pauses } from '../../../src/actors/jobs/pauses.ts'
+import { Reservations } from '../../../src/actors/jobs/reservations.ts'
+import { Deletions } from '../../../src/actors/partition/deletions.ts'
+import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
+import { Partition } from '../../../src/actors/partition/partition.ts'
+import { BusyRows } from '../../../src/actors/pending/busy-rows.ts'
+import { Deliveries } from '../../../src/actors/pending/deliveries.ts'
+import { HalfMessages } from '../../../src/actors/pending/half-messages.ts'
+import { KeptFiles } from '../../../src/actors/pending/kept-files.ts'
+import { LogFold } from '../../../src/actors/pending/log-fold.ts'
+import { Room } from '../../../src/actors/pending/room.ts'
+import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
+import type { Offset } from '../../../src/base/ids.ts'
+import { Log } from '../../../src/log/log.ts'
+import { ReadableLog } from '../../../src/log/readable-log.ts'
+import { LogEntries } from '../../../src/replica/log-entries.ts'
+import { BrokerClock } from '../broker-clock.ts'
+import { undoAll } from '../undo.ts'
+import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
+
+export const ordinaryLife: readonly Mutation[] = [
+  {
+    name: 'doubt-twice',
+    bug: 'a half message that the wheel names twice in a turn gets two entries that put it in doubt',
+    scenario: 'wheel-repeats',
+    plant: () => override(HalfMessages.prototype, 'due', truth => function (this: HalfMessages, rows, ...rest) {
+      truth.call(this, rows, ...rest)
+      const repeated = rows.filter((row, index) => rows.indexOf(row) < index)
+      const undo = undoAll(
+        override(BusyRows.prototype, 'has', () => () => false),
+        override(BusyRows.prototype, 'add', () => () => {})
+      )
+      truth.call(this, repeated, ...rest)
+      undo()
+    })
+  },
+  {
+    name: 'take-late-end',
+    bug: 'a new coordinator accepts requests on connections that the producer has given up under its predecessor',
+    scenario: 'late-end',
+    plant: () => overrideGetter(LogEntries.prototype, 'end', () => () => 0 as Offset)
+  },
+  {
+    name: 'serve-while-loading',
+    bug: 'the job queue begins with a store that its file of rows replaces a moment later',
+    scenario: 'idle-queue',
+    plant: () => override(LogFold.prototype, 'hasReached', () => function (this: LogFold, offset) {
+      return this.store.end >= offset
+    })
+  },
+  {
+    name: 'acknowledge-pause-early',
+    bug: 'a change of a pause is acknowledged before it is committed',
+    scenario: 'stalled-queue',
+    plant: () => override(Pauses.prototype, 'ask', ask => function (this: Pauses, request, out) {
+      const undo = override(JobEntries.prototype, 'change', truth => function (this: JobEntries, row, columns, done) {
+        truth.call(this, row, columns, () => {})
+        done(undefined, out)
+      })
+      ask.call(this, request, out)
+      undo()
+    })
+  },
+  {
+    name: 'begin-ttr-early',
+    bug: 'the time of a worker begins with the last request before the commit of its reservation',
+    scenario: 'stalled-queue',
+    plant: () => {
+      let [askedMs, nowMs] = [0, 0]
+      return undoAll(
+        override(Partition.prototype, 'receive', truth => function (this: Partition, message, out, now) {
+          nowMs = now
+          truth.call(this, message, out, now)
+        }),
+        overrideWithin(JobQueue.prototype, 'ask', () => () => { askedMs = nowMs }),
+        override(Reservations.prototype, 'restart', () => () => {}),
+        override(Reservations.prototype, 'set', truth => function (this: Reservations, row, id, token, deadlineMs) {
+          truth.call(this, row, id, token, deadlineMs - (nowMs - askedMs))
+        })
+      )
+    }
+  },
+  {
+    name: 'deliver-by-pieces',
+    bug: 'deliveries begin while the wheel has named only a part of the messages that are due',
+    scenario: 'same-time',
+    plant: () => override(Deliveries.prototype, 'expectMore', () => () => {})
+  },
+  {
+    name: 'delete-before-snapshot',
+    bug: 'deleted files are removed before a snapshot has the messages that deduplication remembers',
+    scenario: 'repeat-after-deletion',
+    plant: () => overrideGetter(PartitionState.prototype, 'keptFrom', () => () => Infinity)
+  },
+  {
+    name: 'restart-timeouts',
+    bug: 'a new coordinator gives each open transaction its whole timeout again',
+    scenario: 'abandoned-transactions',
+    plant: () => overrideWithin(TransactionCoordinator.prototype, 'led', () =>
+      override(BrokerClock.prototype, 'wallMs', () => () => 0))
+  },
+  {
+    name: 'deliver-below-floor',
+    bug: 'deliveries go on until the disk is full',
+    scenario: 'full-disk-deliveries',
+    plant: () => undoAll(
+      overrideGetter(Room.prototype, 'isShortForDeliveries', () => () => false),
+      overrideGetter(Room.prototype, 'allowsDelivery', () => () => true)
+    )
+  },
+  {
+    name: 'keep-unsynced-files',
+    bug: 'with the flush mode os, files whose messages were carried wait for a sync that never comes',
+    scenario: 'idle-messages',
+    plant: () => overrideGetter(KeptFiles.prototype, 'needsSync', () => () => false)
+  },
+  {
+    name: 'share-every-start',
+    bug: 'a leader writes down each move of its log\'s start, also the expiry of the last such batch',
+    scenario: 'idle-with-short-retention',
+    plant: () => overrideWithin(Deletions.prototype, 'share', () =>
+      overrideGetter(ReadableLog.prototype, 'segments', truth => function (this: ReadableLog) {
+        return truth.call(this).map(segment => Object.create(segment, { maxTimestamp: { value: 0 } }))
+      }))
+  },
+  {
+    name: 'keep-large-segments',
+    bug: 'the log of a coordinator shrinks only when a segment of the usual size is full',
+    scenario: 'idle-coordinators',
+    plant: () => override(Log.prototype, 'endSegment', () => () => {})
+  },
+  {
+    name: 'snapshot-only-when-synced',
+    bug: 'a replica saves a snapshot only at a moment when its disk has the whole log',
+    scenario: 'slow-controller',
+    plant: () => override(Log.prototype, 'checkpoint', truth => function (this: Log, out, states) {
+      truth.call(this, out, this.durableEndOffset < this.logEndOffset ? undefined : states)
+    })
+  }
+]

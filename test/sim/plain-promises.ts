@@ -1,0 +1,17 @@
+/** What the tests of invariants assume: one cluster at time 0, without faults, timeouts or snapshots. */
+import type { Promises } from './invariant.ts'
+
+export const plainPromises: Promises = {
+  alwaysSynced: true,
+  apart: false,
+  isSound: undefined,
+  putBackFromMs: () => -Infinity,
+  nowMs: () => 0,
+  soundFromMs: () => 0,
+  hasAged: () => false,
+  hasIoFailed: () => false,
+  isBelowFloor: () => false,
+  transactionTimeoutMs: Infinity,
+  metadataChangesMax: Infinity,
+  snapshotBytesMin: Infinity
+}
