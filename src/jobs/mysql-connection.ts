@@ -132,7 +132,8 @@ export class MySQLConnection implements Session {
 
 export async function loadMySQL2 (): Promise<MySQL2> {
   try {
-    return await import('mysql2' as string) as MySQL2
+    // A bundled program loads the package from beside its bundle.
+    return await import(/* webpackIgnore: true */ 'mysql2' as string) as MySQL2
   } catch (error) {
     throw new RingMQError('STORAGE_FAILED', 'MySQLStorage needs the package mysql2: npm install mysql2', { cause: error })
   }

@@ -261,7 +261,8 @@ const passingReply =
 
 async function loadPackage (): Promise<IORedis> {
   try {
-    return await import('ioredis' as string) as IORedis
+    // A bundled program loads the package from beside its bundle.
+    return await import(/* webpackIgnore: true */ 'ioredis' as string) as IORedis
   } catch (error) {
     throw new RingMQError('STORAGE_FAILED', 'RedisStorage needs the package ioredis: npm install ioredis', { cause: error })
   }

@@ -89,7 +89,11 @@ export class RedisStorage implements JobStorage {
     if (topics.length === 1) return await this.#claim(topics[0]!, count, token)
     for (let left = claimTriesMax; left > 0; left--) {
       const shares = await this.#shares(topics, count)
-      const claimed = (await Promise.all(shares.map(async ([topic, count]) => await this.#claim(topic, count, token)))).flat()
+      const results = await Promise.allSettled(shares.map(([topic, count]) => this.#claim(topic, count, token)))
+      const claimed = results.flatMap(result => result.status === 'fulfilled' ? result.value : [])
+      // Jobs that are reserved must reach their workers, even if the node of another topic has failed.
+      const failed = results.find(result => result.status === 'rejected')
+      if (claimed.length === 0 && failed !== undefined) throw failed.reason
       if (claimed.length > 0 || shares.length === 0) return claimed.sort((a, b) => a.priority - b.priority || a.id - b.id)
     }
     return []

@@ -62,6 +62,17 @@ t.test('an earlier version deletes a job, and knows nothing of its unique id', o
   t.strictSame(await storage.put([job, job]), [3, 3])
 })
 
+t.test('a claim that fails for one topic still returns the jobs that it has reserved in another', options, async t => {
+  const server = await RedisServer.start(t)
+  const storage = new RedisStorage({ url: server.url })
+  await storage.open()
+  t.teardown(async () => await storage.close())
+  await storage.put([newJob('a'), newJob('b')])
+  await server.call('SET', 'ringmq:{topic:a}:jobs', 'no hash')
+  t.match(await storage.claim(['a', 'b'], 2, 'first'), [{ id: 2 }])
+  await t.rejects(storage.claim(['a', 'b'], 2, 'second'), { code: 'STORAGE_FAILED', message: /WRONGTYPE/ })
+})
+
 t.test('a Redis that may delete jobs is refused, and one that is not there', options, async t => {
   const server = await RedisServer.start(t)
   await server.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru')
