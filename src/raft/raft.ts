@@ -66,7 +66,7 @@ export class Raft {
   #elapsed = 0
   #timeout = 0
   readonly #candidacy = new Candidacy(this)
-  /** Members that the links call gone: a leader that is elected now starts with that. */
+  /** Nodes that the links call gone. A message from one does not change that: it may have been sent before. */
   readonly #down = new Set<MemberId>()
   /** Election timeouts in a row in which it could not lead, and heard nobody who does. */
   #unled = 0
@@ -142,7 +142,6 @@ export class Raft {
 
   step (message: RaftMessage): void {
     assert(message.to === this.self, 'a message reaches the member it was sent to')
-    this.#down.delete(message.from)
     this.#amnesia.heard(message.from)
     if (message.kind === 'pre-vote') return this.#answerPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
@@ -231,9 +230,9 @@ export class Raft {
 
   /** The links say that a node is gone, or there again. Only a hint: it makes waiting shorter, and decides nothing. */
   peerStatus (member: MemberId, up: boolean): void {
-    if (!membersOf(this.configurations.current).includes(member)) return
     if (up) this.#down.delete(member)
     else this.#down.add(member)
+    if (!membersOf(this.configurations.current).includes(member)) return
     if (this.#leading !== undefined) {
       this.wake()
       this.#leading.peerStatus(member, up)
@@ -462,7 +461,9 @@ export class Raft {
   }
 
   #heartbeat (message: Heartbeat): void {
-    if (!this.#follower.heartbeat(message)) this.wake()
+    // The links report a lost leader once. If that report has overtaken this message, nothing would end the sleep.
+    const heartbeat = message.quiesce && this.isDown(message.from) ? { ...message, quiesce: false } : message
+    if (!this.#follower.heartbeat(heartbeat)) this.wake()
     else this.sleep()
   }
 

@@ -259,6 +259,26 @@ t.test('the leader of a group that sleeps dies: the links wake the others', asyn
   t.ok(group.leader !== undefined && group.leader.self !== 1)
 })
 
+t.test('the word to sleep arrives after the links have reported the leader gone: the others elect', async t => {
+  for (const late of [[2], [3], [2, 3]]) {
+    const group = led()
+    const delayed: RaftMessage[] = []
+    for (let tick = 0; tick < 100 && !group.at(1).raft.quiescent; tick++) {
+      group.run(1, message => {
+        const isLate = message.kind === 'heartbeat' && message.quiesce && late.includes(message.to)
+        if (isLate) delayed.push(message)
+        return !isLate
+      })
+    }
+    t.equal(delayed.length, late.length)
+    group.at(1).crash()
+    for (const one of [2, 3]) group.at(one).raft.peerStatus(id(1), false)
+    for (const message of delayed) group.deliver(message)
+    group.run(100)
+    t.ok(group.leader !== undefined && group.leader.self !== 1, `late at ${late.join()}`)
+  }
+})
+
 t.test('the leader of a group that sleeps restarts, and nobody tells the others: it wakes them', async t => {
   const group = asleep()
   group.at(1).restart()

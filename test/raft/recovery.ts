@@ -25,6 +25,7 @@ export function whatIsLeftUndone (group: Group, seed = 1): string | undefined {
     member.options = { ...member.options, random: () => chance.next() }
     member.ready()
   }
+  for (const { raft } of members) for (const { self } of members) if (raft.isDown(self)) raft.peerStatus(self, true)
   const { electionTicks } = group.options.timing
   const patience = timeouts * electionTicks
   const first = rest(group, patience)
