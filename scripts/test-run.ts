@@ -1,31 +1,38 @@
 /** Runs test files, some at a time and within limits, and says what was cut. */
-import { TestFile } from './test-file.ts'
+import { TestProcess, type Unit } from './test-process.ts'
 
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 export interface RunOptions {
-  /** Files that run at the same time. */
+  /** Processes that run at the same time. */
   readonly jobs: number
   readonly fileMsMax: number
   readonly runMsMax: number
   readonly print: (line: string) => void
 }
 
-export interface RunResult { readonly passed: number, readonly failed: number }
+export interface RunResult {
+  readonly passed: number
+  readonly failed: number
+  /** By file, as {@link TestProcess} has them. */
+  readonly seconds: ReadonlyMap<string, number>
+  readonly cpuSeconds: ReadonlyMap<string, number>
+}
 
 /**
  * Prints one line a file, each failure in full, and one line when the whole run took too long.
  * That one counts as one failure, however many files it stopped or left out.
  */
-export async function runTests (names: readonly string[], { jobs, fileMsMax, runMsMax, print }: RunOptions): Promise<RunResult> {
-  const files = names.map(name => new TestFile(name, print))
+export async function runTests (units: readonly Unit[], { jobs, fileMsMax, runMsMax, print }: RunOptions): Promise<RunResult> {
+  const files = units.map(unit => new TestProcess(unit, print))
   const waiting = [...files]
-  const running = new Set<TestFile>()
+  const running = new Set<TestProcess>()
   let cut: string | undefined
 
   const runLimit = setTimeout(() => {
     const stopped = [...running].map(file => file.name)
-    cut = `CUT: the run reached its limit of ${inWords(runMsMax)}; stopped: ${stopped.join(', ')}; not run: ${waiting.length} of ${files.length} files`
+    const notRun = `${waiting.flatMap(({ files }) => files).length} of ${units.flat().length} files`
+    cut = `CUT: the run reached its limit of ${inWords(runMsMax)}; stopped: ${stopped.join(', ')}; not run: ${notRun}`
     waiting.length = 0
     stopAll()
   }, runMsMax)
@@ -50,7 +57,12 @@ export async function runTests (names: readonly string[], { jobs, fileMsMax, run
   clearTimeout(runLimit)
   if (cut !== undefined) print(cut)
   const sum = (of: 'passed' | 'failed'): number => files.reduce((total, { count }) => total + count[of], 0)
-  return { passed: sum('passed'), failed: sum('failed') + (cut === undefined ? 0 : 1) }
+  return {
+    passed: sum('passed'),
+    failed: sum('failed') + (cut === undefined ? 0 : 1),
+    seconds: new Map(files.flatMap(({ seconds }) => [...seconds])),
+    cpuSeconds: new Map(files.flatMap(({ cpuSeconds }) => [...cpuSeconds]))
+  }
 }
 
 const inWords = (ms: number): string => ms >= 60_000 ? `${ms / 60_000} minutes` : `${ms / 1000} seconds`

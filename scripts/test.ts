@@ -4,18 +4,22 @@
  */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { planTests, readDurations, saveDurations } from './test-plan.ts'
 import { runTests } from './test-run.ts'
 import { isTier, testFiles, tierOf, tiers } from './test-tiers.ts'
 
 // Three times what a slow, busy machine needs: only what hangs meets them.
 const minutesMax = { file: 10, run: 45 }
 const minuteMs = 60_000
+/** A fast file above this is named, but does not fail: times depend on the machine. */
+const fastCpuSecondsMax = 5
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     tier: { type: 'string', default: 'fast' },
-    jobs: { type: 'string', default: String(availableParallelism()) }
+    // One more than there are cores, as many files wait for timers.
+    jobs: { type: 'string', default: String(availableParallelism() + 1) }
   }
 })
 const chosenTiers = values.tier.split(',')
@@ -23,13 +27,23 @@ const jobs = Number(values.jobs)
 if (!chosenTiers.every(isTier)) throw new Error(`--tier takes one or more of ${tiers.join(',')}`)
 if (!Number.isInteger(jobs) || jobs < 1) throw new Error('--jobs takes the number of files that run at the same time')
 
-const files = positionals.length > 0 ? positionals : testFiles().filter(path => chosenTiers.includes(tierOf(path)))
-const { passed, failed } = await runTests(files, {
+const durations = readDurations()
+const units = positionals.length > 0
+  ? positionals
+  : planTests(testFiles().filter(path => chosenTiers.includes(tierOf(path))), durations)
+const { passed, failed, seconds, cpuSeconds } = await runTests(units, {
   jobs,
   fileMsMax: minutesMax.file * minuteMs,
   runMsMax: minutesMax.run * minuteMs,
   print: line => console.log(line)
 })
+saveDurations(new Map([...durations, ...seconds]))
+for (const [file, used] of [...cpuSeconds].sort(([, a], [, b]) => b - a)) {
+  if (used > fastCpuSecondsMax) console.log(`slow    ${file}  ${used.toFixed(1)} s of CPU, above ${fastCpuSecondsMax}`)
+}
+if (cpuSeconds.size > 0) {
+  console.log(`The fast files took ${cpuSeconds.values().reduce((sum, used) => sum + used).toFixed(0)} s of CPU.`)
+}
 if (passed + failed === 0) console.log('No test ran.')
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1
 console.log(`${passed} passed, ${failed} failed`)

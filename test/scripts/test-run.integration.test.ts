@@ -53,6 +53,32 @@ t.test('counts assertions, prints each failure in full, and takes a file that pr
   ])
 })
 
+t.test('files that share a process are reported one by one, and each has a root test of its own', async t => {
+  const files = {
+    'first.ts': "import t from 'tap'\nt.teardown(() => { globalThis.ended = true })\nt.test('a', async t => t.ok(true))\n",
+    'second.ts': "import t from 'tap'\nt.ok(globalThis.ended)\nt.equal(1, 2, 'the same')\n",
+    'throws.ts': "throw new Error('broken')\n",
+    'empty.ts': '',
+    'dies.ts': "process.kill(process.pid, 'SIGKILL')\n",
+    'last.ts': passes
+  }
+  const folder = t.testdir(files)
+  const lines: string[] = []
+  const print = (text: string): number => lines.push(text.replaceAll(folder + '/', '').replace(/ {2}[\d.]+ s/, ''))
+  const paths = Object.keys(files).map(name => join(folder, name))
+  const units = [paths.slice(0, 4), paths.slice(4)]
+  const { passed, failed, cpuSeconds } = await runTests(units, { jobs: 1, print, ...limits })
+  t.match({ passed, failed }, { passed: 2, failed: 4 })
+  t.match(lines, [
+    'ok      first.ts',
+    /^not ok {2}second.ts > the same\n/, 'not ok  second.ts',
+    /^not ok {2}throws.ts > broken\n/, 'not ok  throws.ts',
+    'not ok  empty.ts  ran no test',
+    'not ok  dies.ts  ended with SIGKILL', 'not finished  last.ts'
+  ])
+  t.ok(cpuSeconds.get(paths[0]!)! > 0)
+})
+
 t.test('a file that reaches its limit is cut, with the test under way, and the next one runs', async t => {
   const { passed, failed, lines } = await run(t, { 'hangs.ts': hangs, 'a.ts': passes }, passTime(t, limits.fileMsMax))
   t.match({ passed, failed }, { passed: 2, failed: 1 })

@@ -1,4 +1,4 @@
-/** One test file: runs it in a process of its own, counts its assertions and prints each failure in full. */
+/** One process with a test file, or with several: counts its assertions and prints each failure in full. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
@@ -8,20 +8,35 @@ import { stringify } from 'yaml'
 
 /** After this long a file that was told to end is killed. By then tap has said which test was under way. */
 const killAfterMs = 3000
+// With that compiler on a helper thread, a process can hang at its end: nodejs/node issue 54918.
+const nodeFlags = ['--no-concurrent-sparkplug']
 
 export interface Count { passed: number, failed: number, skipped: number }
 
-export class TestFile {
-  readonly name: string
+/** A file that is the main module of its process, or files that `test-together.ts` runs. */
+export type Unit = string | readonly string[]
+
+export class TestProcess {
+  readonly files: readonly string[]
+  /** The time that each file took, and its CPU time if `test-together.ts` ran it. */
+  readonly seconds = new Map<string, number>()
+  readonly cpuSeconds = new Map<string, number>()
+  readonly #isTogether: boolean
   readonly count: Count = { passed: 0, failed: 0, skipped: 0 }
   readonly #print: (line: string) => void
   #child: ChildProcess | undefined
   #cutBy: string | undefined
   #isStopped = false
 
-  constructor (name: string, print: (line: string) => void) {
-    this.name = name
+  constructor (unit: Unit, print: (line: string) => void) {
+    this.files = [unit].flat()
+    this.#isTogether = typeof unit !== 'string'
     this.#print = print
+  }
+
+  /** The file that runs now, or the last one. */
+  get name (): string {
+    return this.files.find(file => !this.seconds.has(file)) ?? this.files.at(-1)!
   }
 
   /** Resolves when the process has ended and everything that it wrote was read. */
@@ -34,20 +49,48 @@ export class TestFile {
       // The limits are the runner's: tap's own would end a file after 30 s.
       TAP_TIMEOUT: '0'
     }
-    // With that compiler on a helper thread, a process can hang at its end: nodejs/node issue 54918.
-    const child = spawn(process.execPath, ['--no-concurrent-sparkplug', this.name], { env, stdio: ['ignore', 'pipe', 'inherit'], detached: true })
+    const words = this.#isTogether ? [join(import.meta.dirname, 'test-together.ts'), ...this.files] : this.files
+    const child = spawn(process.execPath, [...nodeFlags, ...words], {
+      env, stdio: ['ignore', 'pipe', 'inherit'], detached: true
+    })
     this.#child = child
     const parser = new Parser()
-    this.#watch(parser, [this.name])
+    this.#watch(parser, this.#isTogether ? [] : this.files)
+    if (this.#isTogether) this.#watchFiles(parser)
     const parsed = once(parser, 'complete')
     child.stdout.pipe(parser as unknown as NodeJS.WritableStream)
     const [code, signal] = await once(child, 'close') as [number | null, NodeJS.Signals | null]
     await parsed
-    const line = `${this.name}  ${((Date.now() - startMs) / 1000).toFixed(1)} s`
-    if (this.#isStopped) return this.#print(`stopped ${line}`)
+    const { name } = this
+    const seconds = (Date.now() - startMs) / 1000
+    if (this.#isStopped) return this.#print(`stopped ${name}  ${seconds.toFixed(1)} s`)
     const problem = this.#cutBy ?? this.#problem(parser, signal ?? code)
     if (problem !== undefined && this.count.failed === 0) this.count.failed = 1
-    this.#print(`${this.count.failed === 0 ? 'ok    ' : 'not ok'}  ${line}${problem === undefined ? '' : `  ${problem}`}`)
+    if (!this.#isTogether || problem !== undefined) this.#report(name, seconds, this.count.failed === 0, problem)
+    for (const file of this.files) if (!this.seconds.has(file)) this.#print(`not finished  ${file}`)
+  }
+
+  #report (file: string, seconds: number, isOk: boolean, problem: string | undefined): void {
+    this.seconds.set(file, seconds)
+    const line = `${isOk ? 'ok    ' : 'not ok'}  ${file}  ${seconds.toFixed(1)} s`
+    this.#print(problem === undefined ? line : `${line}  ${problem}`)
+  }
+
+  /** Each subtest of the root is a file. */
+  #watchFiles (parser: Parser): void {
+    let before = { ...this.count }
+    parser.on('assert', ({ name, time }: Result) => {
+      if (this.#isStopped || !this.files.includes(name)) return
+      const { count } = this
+      const isEmpty = count.passed + count.failed + count.skipped === before.passed + before.failed + before.skipped
+      if (isEmpty) count.failed++
+      this.#report(name, (time ?? 0) / 1000, count.failed === before.failed, isEmpty ? 'ran no test' : undefined)
+      before = { ...count }
+    })
+    parser.on('comment', (text: string) => {
+      const [, seconds, file] = /^# cpu (\S+) (.+)/.exec(text) ?? []
+      if (file !== undefined) this.cpuSeconds.set(file, Number(seconds))
+    })
   }
 
   /** Ends a file that took too long, which is its failure. @param limit  in words, for its line */
