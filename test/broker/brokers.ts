@@ -11,6 +11,12 @@ interface Status {
   readonly brokers: ReadonlyArray<{ readonly nodeId: number, readonly name: string, readonly raftPort: number, readonly state: string }>
 }
 
+/**
+ * Two seconds in place of the default's half: a loaded machine lets a thread stand still for that long, and a test
+ * would then lose its leader at any moment. A stopped broker is replaced as fast as ever, as the links report it.
+ */
+const raftElectionRtt = 40
+
 export class Brokers {
   readonly #t: Test
   readonly #folder: string
@@ -41,6 +47,7 @@ export class Brokers {
   async start (index: number, folder = `b${index}`, options: BrokerOptions = {}): Promise<void> {
     const broker = await startBroker({
       threads: 1,
+      raftElectionRtt,
       ...this.#options,
       ...options,
       nodeId: `b${index}`,

@@ -10,8 +10,6 @@ import type { BrokerRecord } from '../../src/discovery/etcd-cluster.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 
-export { freePort }
-
 /** Why tests with a real etcd cannot run here; undefined: they can. */
 export const withoutEtcd: string | undefined = spawnSync('etcd', ['--version']).status === 0 ? undefined : 'there is no etcd in PATH (Debian: apt-get install etcd-server)'
 

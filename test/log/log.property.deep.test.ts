@@ -277,7 +277,7 @@ for (const flush of ['always', 'interval', 'os'] as const) {
     const runs = Number(process.env.LOG_RUNS ?? 150)
     await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 60 }), fc.integer(), async (steps, seed) => {
       await runSteps(steps, flush, seed)
-    }), { numRuns: runs, interruptAfterTimeLimit: 25_000 })
+    }), { numRuns: runs })
     t.pass('no difference')
   })
 }

@@ -21,8 +21,20 @@ async function install (folder: string, source: string): Promise<void> {
   await npm(folder, 'install', source)
 }
 
+/** Copies what the package is built from. A build in the checkout would replace `dist` under those who use it. */
+function copySources (to: string): string {
+  const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] }
+  const settings = ['package.json', 'tsconfig.json', 'tsconfig.build.json', '.gitignore', '.npmrc']
+  for (const name of ['src', 'scripts', ...settings, ...files]) {
+    if (name !== 'dist' && existsSync(join(root, name))) cpSync(join(root, name), join(to, name), { recursive: true })
+  }
+  return to
+}
+
 const folder = await temporaryFolder(t)
-await npm(root, 'pack', '--pack-destination', folder)
+const sources = copySources(join(folder, 'sources'))
+symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'))
+await npm(sources, 'pack', '--pack-destination', folder)
 const packed = join(folder, readdirSync(folder).find(name => name.endsWith('.tgz'))!)
 const app = join(folder, 'app')
 await install(app, packed)
@@ -194,8 +206,7 @@ t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
 })
 
 t.test('npm installs it from git, with nothing but the compiler and types to build it', async t => {
-  const repository = join(folder, 'repository')
-  for (const name of ['src', 'scripts', 'tsconfig.json', 'tsconfig.build.json', '.gitignore', '.npmrc', 'README.md', 'LICENSE']) cpSync(join(root, name), join(repository, name), { recursive: true })
+  const repository = copySources(join(folder, 'repository'))
   // npm installs all development tools before it builds. Most have no part in that, and would take this test a minute.
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { devDependencies: Record<string, string> }
   const needed = Object.entries(manifest.devDependencies).filter(([name]) => name === 'typescript-native' || name.startsWith('@types/'))

@@ -1,4 +1,4 @@
-/** The cases with delayed messages, one after the other on one cluster, with few messages: `npm run test:cluster -- --cases delayed` sends many. */
+/** The cases with delayed messages, with few messages: `npm run test:cluster -- --cases delayed` sends many. */
 import t from 'tap'
 import { openNetwork } from '../network.ts'
 import { Skipped } from '../round.ts'
@@ -8,18 +8,17 @@ import { Stage } from './stage.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const options = { network: await openNetwork('plain', 3), seed: 2, root: undefined, messages: 500, say: (line: string) => t.comment(line) }
-const stage = await Stage.open({ ...options, smallDisks: true }).catch(async (error: unknown) => {
-  if (!(error instanceof Skipped)) throw error
-  return await Stage.open({ ...options, smallDisks: false })
-})
-t.teardown(async () => await stage[Symbol.asyncDispose]())
-
 for (const [name, { needs, show }] of Object.entries(delayedCases)) {
-  const lacks = needs === 'small disk' && stage.disks.length === 0
-  t.test(name, { skip: lacks ? 'no small disk can be mounted here' : false }, async t => {
-    // A case may leave a broker down.
-    await stage.cluster.repair()
-    t.pass(await show(stage).catch((error: unknown) => { throw stage.cluster.withLogs(error) }))
+  // Each case has a cluster of its own: what one leaves behind would decide how the next one goes.
+  t.test(name, async t => {
+    const network = await openNetwork('plain', 3)
+    const options = { network, seed: 2, root: undefined, messages: 500, say: (line: string) => t.comment(line) }
+    try {
+      await using stage = await Stage.open({ ...options, smallDisks: needs === 'small disk' })
+      t.pass(await show(stage).catch((error: unknown) => { throw stage.cluster.withLogs(error) }))
+    } catch (error) {
+      if (!(error instanceof Skipped)) throw error
+      t.pass(name, { skip: error.message })
+    }
   })
 }

@@ -1,5 +1,5 @@
 /**
- * Explores the scenarios of the model with more of everything than `npm test` does: `npm run pending:model -- [--more 1] [--states 300000] [--scenario 'a crash']`.
+ * Explores the scenarios of the model with more of everything than `npm run test:deep` does: `npm run pending:model -- [--more 1] [--states 300000] [--scenario 'a crash']`.
  * One line for each; ends with 1 when something was found. About 1 KiB of memory for a state.
  */
 import { parseArgs } from 'node:util'
