@@ -27,7 +27,7 @@ import { raftAddresses } from '../discovery/newcomer.ts'
 import { watchFolder } from './folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
-import { canSharePort, reservePort } from '../net/listener.ts'
+import { canSharePort, holdPort, reservePort } from '../net/listener.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
 import { controllerName, groupsName, jobListenerName, listenerName, peersName, threadListenerName, votesName, wheelName, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
@@ -115,8 +115,15 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   if (isLow && !inMemory) log.logger.warn({ max }, `the broker may open only ${max} files and connections, and a partition needs up to three; raise the limit (ulimit -n, LimitNOFILE)`)
   const stopped = new AbortController()
   const mayMissJobs = hooks.mayMissJobs === true
+  // Seconds may pass between the choice of a free port and the threads' listening on it.
+  const heldPorts = new DisposableStack()
   const place = findPlace(config, {
-    threads, mayMissJobs, logger: log.logger, signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]), onNews: hooks.onStartNews
+    threads,
+    mayMissJobs,
+    heldPorts,
+    logger: log.logger,
+    signal: AbortSignal.any([stopped.signal, ...hooks.signal === undefined ? [] : [hooks.signal]]),
+    onNews: hooks.onStartNews
   })
   const init = place.then(found => reactorInit(config, threads, words, found))
   try {
@@ -177,6 +184,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     await place.then(async ({ directory }) => await directory?.close(false), () => {})
     await log.close()
     throw error
+  } finally {
+    heldPorts.dispose()
   }
 }
 
@@ -202,13 +211,19 @@ interface Place {
 }
 
 /** Locks the folder, makes sure of the port, then finds the cluster. Threads that have been spawned load their modules meanwhile. */
-async function findPlace (config: BrokerConfig, { threads, mayMissJobs, logger, signal, onNews }: {
-  threads: number, mayMissJobs: boolean, logger: Logger, signal: AbortSignal, onNews: ((text: string) => void) | undefined
+async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPorts, logger, signal, onNews }: {
+  threads: number
+  mayMissJobs: boolean
+  heldPorts: DisposableStack
+  logger: Logger
+  signal: AbortSignal
+  onNews: ((text: string) => void) | undefined
 }): Promise<Place> {
   const directory = config.dataDir === 'memory' ? undefined : await openDirectory(config)
   try {
     const port = await reservePort(config.bindAddr, config.bindPort)
     const threadPorts = config.threadAddresses && threads > 1 ? await reserveThreadPorts(config, port, threads) : []
+    if (config.bindPort === 0) for (const one of [port, ...threadPorts]) heldPorts.use(holdPort(config.bindAddr, one))
     const jobsPort = await reserveJobsPort(config, port, mayMissJobs, logger)
     // Not before: a start that fails here is one line of the command.
     logger.info(startFields(version, config, port), 'RingMQ starts')

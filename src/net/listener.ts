@@ -57,7 +57,7 @@ export class Listener {
  */
 export async function reservePort (host: string, port: number): Promise<number> {
   // Without listening: clients that wait for the port are not let in before they are served. Older versions of Node and names of hosts need a listener.
-  if ((net.BoundSocket as typeof net.BoundSocket | undefined) !== undefined && net.isIP(host) !== 0) {
+  if (canBind(host)) {
     const bound = new net.BoundSocket({ host, port })
     const address = bound.address()
     bound.close()
@@ -72,6 +72,19 @@ export async function reservePort (host: string, port: number): Promise<number> 
     })
   })
 }
+
+/**
+ * Keeps the system from choosing a reserved port for another socket, until the result is disposed of. Listeners that
+ * name the port can still bind it. Only Linux allows both, and it needs `net.BoundSocket`; elsewhere nothing is held.
+ */
+export function holdPort (host: string, port: number): Disposable | undefined {
+  if (!canSharePort || !canBind(host)) return undefined
+  const bound = new net.BoundSocket({ host, port })
+  return { [Symbol.dispose]: () => bound.close() }
+}
+
+const canBind = (host: string): boolean =>
+  (net.BoundSocket as typeof net.BoundSocket | undefined) !== undefined && net.isIP(host) !== 0
 
 /** Whether several sockets can listen on one port here. */
 export const canSharePort = process.platform === 'linux'

@@ -1,7 +1,7 @@
 import net from 'node:net'
 import { once } from 'node:events'
 import t from 'tap'
-import { Listener, reservePort } from '../../src/net/listener.ts'
+import { canSharePort, holdPort, Listener, reservePort } from '../../src/net/listener.ts'
 
 t.setTimeout(600_000)
 
@@ -43,4 +43,23 @@ t.test('a port is reserved without letting anybody in, and only if nobody listen
   const other = await Listener.listen({ host: '127.0.0.1', port, reusePort: true, accept: () => {}, onError: () => {} })
   t.teardown(() => other.close())
   await t.rejects(reservePort('127.0.0.1', port), { code: 'EADDRINUSE', port })
+})
+
+t.test('the system does not choose a held port, and listeners can have it', { skip: !canSharePort }, async t => {
+  using holds = new DisposableStack()
+  const ports = new Set<number>()
+  // Linux chooses among some 7,000 ports: without the holds, about six of these would repeat another one.
+  for (let i = 0; i < 300; i++) {
+    const port = await reservePort('127.0.0.1', 0)
+    holds.use(holdPort('127.0.0.1', port))
+    ports.add(port)
+  }
+  t.equal(ports.size, 300)
+  const [port] = ports
+  await t.rejects(once(net.connect(port!, '127.0.0.1'), 'connect'), { code: 'ECONNREFUSED' })
+  for (const reusePort of [false, true]) {
+    const listener = await Listener.listen({ host: '127.0.0.1', port: port!, reusePort, accept () {}, onError () {} })
+    t.equal(listener.port, port)
+    listener.close()
+  }
 })
