@@ -55,13 +55,14 @@ for (let seed = 1; seed <= 3; seed++) {
       cluster.leader?.tell({ kind: 'decide', entry, acknowledge: () => acknowledged.push(number) })
       const node = nodes[below(nodes.length)]!
       const fault = below(5)
-      // The fault strikes at one of the disk operations of the next seconds, or after them.
+      // 0: I/O errors, then a crash; 1: a full disk; 2: a crash at a disk operation; 3: a crash at any time; 4: none.
       let left = below(40)
       node.disk.fault = operation => {
         if (left-- > 0 || fault > 2) return undefined
         return fault === 0 ? 'EIO' : fault === 1 && operation === 'write' ? 'ENOSPC' : undefined
       }
-      for (let ms = below(7000); ms > 0 && (fault > 2 || fault === 1 || left >= 0); ms -= 50) await cluster.run(50)
+      const isCrashDue = (): boolean => (fault === 0 || fault === 2) && left < 0
+      for (let ms = below(7000); ms > 0 && !isCrashDue(); ms -= 50) await cluster.run(50)
       if (node.isUp && node.log.bytes === 0) emptied++
       node.disk.fault = undefined
       if (fault === 1 || fault === 4) continue
