@@ -1,6 +1,7 @@
 /** A replica of the metadata group without Raft: a log in memory, in a group that the test leads by the hand. */
 import type { Replica, ReplicaMessage, ReplicaOwner } from '../../../src/replica/replica.ts'
 import type { Log } from '../../../src/log/log.ts'
+import { Segment } from '../../../src/log/segment.ts'
 import type { MemberId, Offset, Term } from '../../../src/base/ids.ts'
 import type { Configuration } from '../../../src/raft/configuration.ts'
 import type { Target } from '../../../src/raft/membership.ts'
@@ -13,7 +14,8 @@ interface LogEntry { readonly batch: Uint8Array, readonly end: Offset, readonly 
 interface Snapshot { readonly offset: Offset, readonly bytes: Uint8Array }
 
 type MetadataLog = Pick<Log,
-  'bytes' | 'refusal' | 'needsUpkeep' | 'maintain' | 'checkpoint' | 'logStartOffset' | 'durableEndOffset' | 'snapshotOffset' | 'oldestSnapshotOffset' | 'deleteBefore'>
+  'bytes' | 'refusal' | 'needsUpkeep' | 'maintain' | 'checkpoint' | 'logStartOffset' | 'durableEndOffset' | 'snapshotOffset' | 'oldestSnapshotOffset' | 'deleteBefore' |
+  'logEndOffset' | 'segments'>
 
 /** What the controller needs of its replica. */
 type MetadataReplica = Pick<Replica,
@@ -22,6 +24,7 @@ type MetadataReplica = Pick<Replica,
 
 class FakeLog implements MetadataLog {
   readonly bytes = 0
+  readonly segments = [new Segment(0 as Offset, 0)]
   refusal: Log['refusal'] = undefined
   readonly needsUpkeep = false
   logStartOffset = 0 as Offset
@@ -32,6 +35,7 @@ class FakeLog implements MetadataLog {
     this.#end = end
   }
 
+  get logEndOffset (): Offset { return this.#end() }
   get durableEndOffset (): Offset { return this.#end() }
   get snapshotOffset (): Offset { return this.snapshots.at(-1)!.offset }
   get oldestSnapshotOffset (): Offset { return this.snapshots[0]!.offset }
