@@ -25,6 +25,8 @@ const upTo8 = (bytes: number): number => bytes + 7 & ~7
 const outcomeBytes = 17
 /** Of one row in the columns. */
 const rowBytes = 8 + 8 + 4 + 4 + 4 + 1
+const columnsBytes = (rows: number, holdsJobs: boolean): number =>
+  upTo8(rowBytes * rows) + (holdsJobs ? upTo8(jobArrayBytes * rows) : 0)
 
 type Rare = readonly [index: number, ownId: string, priority: number, attempts: number, token: number, crashes?: number]
 type Piece = readonly [end: number, rare: readonly Rare[]]
@@ -65,6 +67,12 @@ class Columns implements RowColumns {
     }
     this.end = upTo8(at)
   }
+
+  get arrays (): Array<Float64Array | Uint32Array | Uint16Array | Uint8Array> {
+    const { ids, dues, files, positions, sizes, states, jobs } = this
+    const ofJobs = jobs === undefined ? [] : [jobs.tokens, jobs.ttrs, jobs.priorities, jobs.tubes, jobs.attempts]
+    return [ids, dues, files, positions, sizes, states, ...ofJobs]
+  }
 }
 
 /** Takes down a store, a piece at a time. */
@@ -87,7 +95,7 @@ export class RowsWriter {
     this.#start = store.settledEnd
     this.#capacity = store.rows.end
     const holdsJobs = store.rows.jobs !== undefined
-    this.#columns = new Columns(new ArrayBuffer(upTo8((rowBytes + (holdsJobs ? jobArrayBytes : 0)) * this.#capacity + 16)), 0, this.#capacity, holdsJobs)
+    this.#columns = new Columns(new ArrayBuffer(columnsBytes(this.#capacity, holdsJobs)), 0, this.#capacity, holdsJobs)
   }
 
   /** @returns whether that was the last piece */
@@ -109,12 +117,16 @@ export class RowsWriter {
     const { outcomes } = this.#store
     const { count } = outcomes
     const rest = encode((this.#tubes.size === 0 ? [this.#segments, this.#pieces] : [this.#segments, this.#pieces, [...this.#tubes.keys()]]) satisfies Rest)
-    const columns = new Uint8Array(this.#columns.ids.buffer, 0, this.#columns.end)
-    const outcomesStart = headNumbers * 8 + columns.length
+    const holdsJobs = this.#columns.jobs !== undefined
+    const outcomesStart = headNumbers * 8 + columnsBytes(this.#count, holdsJobs)
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
     const bytes = new Uint8Array(restStart + rest.length)
-    new Float64Array(bytes.buffer, 0, headNumbers).set([this.#start, this.#capacity, this.#count, count])
-    bytes.set(columns, headNumbers * 8)
+    new Float64Array(bytes.buffer, 0, headNumbers).set([this.#start, this.#count, this.#count, count])
+    // The file has no places for free numbers: after a burst they are nearly all.
+    const { arrays } = this.#columns
+    for (const [i, to] of new Columns(bytes.buffer, headNumbers * 8, this.#count, holdsJobs).arrays.entries()) {
+      to.set(arrays[i]!.subarray(0, to.length))
+    }
     const numbers = new Float64Array(bytes.buffer, outcomesStart, 2 * count)
     let i = 0
     for (const [id, outcome, offset] of outcomes.entries()) {

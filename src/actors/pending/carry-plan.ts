@@ -20,7 +20,7 @@ const slackFilesMax = 8
 /** On a disk that is short of room, a run is carried if it has one dead byte for so many living ones. */
 const livingPerDeadMax = 32
 
-export type CarryRoom = Pick<Room, 'isShort' | 'floorBytes' | 'carryBytes'>
+export type CarryRoom = Pick<Room, 'isShort' | 'floorBytes' | 'roundBytes'>
 
 /**
  * @param entryBytes  what a carried message takes besides its body
@@ -32,6 +32,8 @@ export function planCarry (log: PendingLog, rows: Rows, room: CarryRoom, entryBy
   const livingWeight = room.isShort ? 1 + 1 / livingPerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
+  // The files that are about to go may make enough room.
+  if (room.isShort && oldestSegment !== segments[0]!.base) return []
   const ends: number[] = []
   let [living, gain, bestGain, bestCount] = [0, 0, slack, 0]
   let affordableCount = 0
@@ -47,7 +49,7 @@ export function planCarry (log: PendingLog, rows: Rows, room: CarryRoom, entryBy
     gain += Math.max(size, slack / slackFilesMax) - livingWeight * bytes
     if (gain > bestGain) [bestGain, bestCount] = [gain, ends.length]
     // No file goes before the whole run is carried, and until then its messages are on the disk twice.
-    if (living <= room.carryBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
+    if (living <= room.roundBytes / (ends.length === 1 ? 1 : 4)) affordableCount = ends.length
   }
   return ends.slice(0, Math.min(bestCount, affordableCount))
 }

@@ -94,6 +94,7 @@ export class Carry {
     const { oldestSegment } = store.rows
     this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
     this.#oldest = oldestSegment
+    this.#room.roundBegun(store.rows.bytesBefore(this.#round.end))
     this.#step(this.#round, store, out)
   }
 

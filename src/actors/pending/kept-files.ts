@@ -5,20 +5,25 @@
  */
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingLog } from './ports.ts'
+import type { PendingReads } from './reads.ts'
 
 /** Files before `from` are not needed once the log is synced up to `end`. */
 interface Release { readonly from: number, readonly end: number }
 
 export class KeptFiles {
   readonly #log: PendingLog
+  readonly #reads: PendingReads
   readonly #state: { bodiesFrom: number }
   #waiting: Release | undefined
-  /** The start of the log and the end of the store at the last {@link release}. */
+  /** The first offset and the start of the log, and the end of the store, at the last {@link release}. */
+  #seenFirst: number
   #seenStart = 0
   #seenEnd = 0
 
-  constructor (log: PendingLog, state: { bodiesFrom: number }) {
+  constructor (log: PendingLog, reads: PendingReads, state: { bodiesFrom: number }) {
     this.#log = log
+    this.#reads = reads
+    this.#seenFirst = log.firstOffset
     this.#state = state
   }
 
@@ -27,11 +32,15 @@ export class KeptFiles {
 
   /** Whether {@link release} may find something new. */
   isOutdated (store: PendingStore): boolean {
-    return this.needsSync || this.#log.logStartOffset !== this.#seenStart || store.end !== this.#seenEnd
+    const { firstOffset, logStartOffset } = this.#log
+    const hasMoved = firstOffset !== this.#seenFirst || logStartOffset !== this.#seenStart
+    return this.needsSync || hasMoved || store.end !== this.#seenEnd
   }
 
   release (store: PendingStore): void {
-    const { logStartOffset, segments, syncedEndOffset } = this.#log
+    const { firstOffset, logStartOffset, segments, syncedEndOffset } = this.#log
+    if (firstOffset !== this.#seenFirst) this.#reads.closeFiles()
+    this.#seenFirst = firstOffset
     this.#seenStart = logStartOffset
     this.#seenEnd = store.end
     if (this.#waiting !== undefined) {

@@ -66,7 +66,7 @@ export class LogFold {
   /** Appended or read since the last file of rows. */
   #bytes = 0
   #fileBytes = 0
-  /** The rows that the newest file has places for. */
+  /** The rows in the newest file, about. */
   #fileRows = 0
   #writer: RowsWriter | undefined
   /** The lowest end that the log was cut to: a file of rows that tells of more was read before. */
@@ -151,7 +151,7 @@ export class LogFold {
     if (this.#isLoading || this.#writer !== undefined) return 0
     const { rows } = this.store
     const moves = rows.compact(mover)
-    const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.end)
+    const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.count)
     if (moves === 0 && isFileLarge) this.#write(this.#writer = new RowsWriter(this.store), out)
     return moves
   }
@@ -183,7 +183,7 @@ export class LogFold {
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store
-    this.#fileRows = store.rows.end
+    this.#fileRows = store.rows.count
   }
 
   #taken ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
@@ -208,7 +208,7 @@ export class LogFold {
     const bytes = writer.finish()
     this.#writer = undefined
     this.#fileBytes = bytes.length
-    this.#fileRows = this.store.rows.end
+    this.#fileRows = this.store.rows.count
     this.#bytes = 0
     this.#replica.log.saveRows({ offset: this.store.end as Offset, bytes }, out)
   }

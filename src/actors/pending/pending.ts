@@ -113,7 +113,7 @@ export class Pending implements RowsWatcher {
     this.#room = new Room(options.replica, options.share)
     this.#deliveries = new Deliveries(options, this.#busy, this.#room)
     this.#carry = new Carry(options, this.#busy, this.#room)
-    this.#keptFiles = new KeptFiles(options.replica.log, options.state)
+    this.#keptFiles = new KeptFiles(options.replica.log, options.reads, options.state)
     this.#halves = new HalfMessages(options, this.#busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
     this.#jobs = options.holdsJobs === true ? new JobQueue(options, this.#busy) : undefined
@@ -225,6 +225,8 @@ export class Pending implements RowsWatcher {
 
   /** Gives some rows lower numbers, if the table is nearly empty. */
   #compact (out: Outbox): void {
+    // During a hand-over the job queue no longer follows the store.
+    if (this.#isReady && !this.#answers) return
     const jobs = this.#jobs
     const moves = this.#fold!.compact({
       canMove: row => !this.#busy.has(row) && jobs?.canMove(row) !== false,

@@ -10,6 +10,8 @@ export interface PendingReads {
   batches (plan: ReadPlan, bytesMax: number, done: (batches: Uint8Array | undefined, position: number) => void): void
   /** Reads pieces of the plan's file, one behind the other. `done` is called once; what could not be read is 0. */
   pieces (plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void
+  /** Closes the log's files, each when its last read ends. A removed file keeps its disk space while it is open. */
+  closeFiles (): void
 }
 
 /** Reads the log in `directory`. Copies: the actor that gets them may be gone by then, and a lease must be given back. */
@@ -20,6 +22,7 @@ export function readsOf (reader: SegmentReader, directory: string): PendingReads
       lease?.release()
       done(batches, position)
     }),
-    pieces: (plan, pieces, done) => reader.readPieces(directory, plan, pieces, done)
+    pieces: (plan, pieces, done) => reader.readPieces(directory, plan, pieces, done),
+    closeFiles: () => reader.forget(directory)
   }
 }

@@ -25,6 +25,8 @@ const lookMsMin = 5
 const validMs = 2000
 /** A thread uses one part in so many of the measured space before it measures again: other threads write too. */
 const parts = 16
+/** By then the readers of all threads have closed the files that a carry has emptied, and their space is back. */
+const returnMs = 45_000
 
 export interface PendingRoomRead extends Message {
   readonly kind: 'pending-room-read'
@@ -48,6 +50,8 @@ export class Room {
   #lookedAt = -Infinity
   #measuredAt = -Infinity
   #isValid = false
+  /** The last round of carrying: when it began, and the free space that shows that its files are gone. */
+  #round = { at: -Infinity, freeBytes: 0 }
   /** The bytes that had been appended to the log at the last look. */
   #appendedBytes = 0
 
@@ -64,9 +68,21 @@ export class Room {
   /** What carried messages may take. The rest is for the entries that end messages. */
   get carryBytes (): number { return this.#free - roomLimits.floorBytesMin / 16 }
 
+  /** What a round of carrying may take: not the reserve, until the space that the last one took is back. */
+  get roundBytes (): number {
+    const isBack = this.#free >= this.#round.freeBytes || this.#measuredAt - this.#round.at >= returnMs
+    return isBack ? this.carryBytes : this.#free - this.#reserve
+  }
+
   /** False also while the disk has to be measured again, which {@link watch} sees to. */
   get allowsDelivery (): boolean { return this.#allows(this.#free - this.#reserve) }
   get allowsCarry (): boolean { return this.#allows(this.carryBytes) }
+
+  /** A round of carrying is about to write so many bytes. */
+  roundBegun (bytes: number): void {
+    const slack = Math.max(bytes / 2, roomLimits.floorBytesMin / 256)
+    this.#round = { at: this.#measuredAt, freeBytes: Math.min(this.#free, this.#reserve) - slack }
+  }
 
   /** Asks the disk, if it was not asked a moment ago. */
   look (store: PendingStore, now: number, out: Outbox): void {

@@ -79,7 +79,11 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       traffic: new Traffic({ own: 0 as ThreadIndex, threads: 1, now: 0, fresh: true }),
       move: () => undefined,
       wheel: 6 as ActorId,
-      reads: { batches: (_plan, _bytesMax, done) => done(undefined, 0), pieces: (_plan, _pieces, done) => done(new Uint8Array(0)) },
+      reads: {
+        batches: (_plan, _bytesMax, done) => done(undefined, 0),
+        pieces: (_plan, _pieces, done) => done(new Uint8Array(0)),
+        closeFiles: () => {}
+      },
       share: new TurnShare(() => system.turn),
       leaders: 7 as ActorId,
       joinRoom: new JoinRoom(1 << 20),

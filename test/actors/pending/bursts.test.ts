@@ -58,7 +58,7 @@ for (const [order, stepMs] of [['oldest', 1], ['newest', -1]] as const) {
       }
     }
     t.match(await totals(cluster, leader), { pending: 1, delivered: 40 })
-    t.ok(least > mib / 2, `${least} bytes were free at least`)
+    t.ok(least > mib, `${least} bytes were free at least`)
     t.equal(leader.replica.term, 1, 'the log never failed')
     t.match(await cluster.call(leader, ask('cancel', waiting!)), { messages: [{ state: PendingStatus.cancelled }] })
     await done(cluster)

@@ -50,6 +50,9 @@ for (const flush of ['always', 'interval', 'os'] satisfies FlushMode[]) {
     for (let i = 0; i < 40; i++) await put(cluster, leader, later(String(i), dayMs), { value: large + large })
     await cluster.call(leader, { kind: 'delete-records', offset: -1 })
     await cluster.until(() => leader.log.bytes < 6 * segmentBytesMax, 'the files go', 10_000)
+    await cluster.run(2000)
+    const open = Array.from(leader.disk.descriptors, ({ path }) => path)
+    t.same(open.filter(path => !leader.disk.sizes.has(path)), [], 'none of them is open, which would keep its space')
     leader.crash(true)
     leader.start()
     cluster.aheadMs = dayMs

@@ -289,7 +289,8 @@ export class Site implements PendingReplica {
       metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {} },
       reads: {
         batches: ({ segmentBase, position, bytes }, _bytesMax, done) => done(this.log.readFile(segmentBase, position, bytes), position),
-        pieces: ({ segmentBase }, pieces, done) => done(Buffer.concat(pieces.map(({ position, bytes }) => this.log.readFile(segmentBase, position, bytes) ?? Buffer.alloc(bytes))))
+        pieces: ({ segmentBase }, pieces, done) => done(Buffer.concat(pieces.map(({ position, bytes }) => this.log.readFile(segmentBase, position, bytes) ?? Buffer.alloc(bytes)))),
+        closeFiles: () => {}
       },
       share: new TurnShare(() => this.#turn, 1)
     })

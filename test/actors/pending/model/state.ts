@@ -13,7 +13,7 @@ type Fields = Readonly<Record<string, unknown>>
 const passedOver: ReadonlySet<string> = new Set([
   '_options', '_replica', '_reads', '_metrics', '_out', 'watcher', 'correlation', '_batch', '_cursor', '_messages', '_watch',
   '_bytes', '_fileBytes', '_fileRows', '_stale', '_delivered', '_cancelled', 'failed',
-  'appendedBytes', 'takenBytes', 'inFlightBytes', 'window', '_log', '_seenStart', '_seenEnd'
+  'appendedBytes', 'takenBytes', 'inFlightBytes', 'window', '_log', '_seenFirst', '_seenStart', '_seenEnd'
 ])
 
 export function stateOf (site: Site): string {
