@@ -81,7 +81,8 @@ export class IdleWeek {
   #startAll (): void {
     const { brokers } = this.#options
     for (const broker of brokers) broker.start()
-    this.#await('Liveness', 'the brokers do not start', stopMsMax, () => brokers.every(({ accept }) => accept !== undefined))
+    const allListen = (): boolean => brokers.every(({ accept }) => accept !== undefined)
+    this.#await('Liveness', 'the brokers do not start', stopMsMax, allListen)
   }
 
   #rest (): void {
@@ -89,7 +90,7 @@ export class IdleWeek {
     const endMs = world.nowMs + restMsMax
     let writes = watch.writes
     for (let sinceMs = world.nowMs; world.nowMs < sinceMs + quietMs;) {
-      if (world.nowMs > endMs) world.violate('IdleWritesNothing', `logs still grow after ${restMsMax} ms without clients`)
+      if (world.nowMs > endMs) world.violate('IdleWritesNothing', `logs still grow after ${restMsMax} idle ms`)
       world.run(world.nowMs + 1000)
       if (watch.writes !== writes) sinceMs = world.nowMs
       writes = watch.writes

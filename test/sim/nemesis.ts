@@ -45,7 +45,7 @@ export class Nemesis {
   isSound (broker: number): boolean {
     const { nowMs } = this.#world
     // In the beginning nobody knows anybody.
-    return nowMs > afterwardsMs && !this.#troubles.some(trouble => trouble.broker === broker && nowMs <= trouble.untilMs)
+    return nowMs > afterwardsMs && !this.#troubles.some(one => one.broker === broker && nowMs <= one.untilMs)
   }
 
   /** The time from which on no broker feels a fault any more. It is Infinity while one lasts. */

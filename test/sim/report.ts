@@ -29,7 +29,8 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
 export function shapeLine (shape: Shape): string {
   const { brokers, apart, partitions, replicas, deduplicated, ordered, flush, producers, consumers, groups, clientLatencyMs, diskMs, weather } = shape
   return `level ${shape.level}, faults for ${shape.faultsMs / 1000} s, pings every ${shape.pingMs} ms, ` +
-    `${apart ? `${brokers} brokers apart` : `cluster of ${brokers}`}, ${partitions} partitions x ${replicas}${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
+    `${apart ? `${brokers} brokers apart` : `cluster of ${brokers}`}, ${partitions} partitions x ${replicas}` +
+    `${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
     `${producers.length} producers, ${consumers} consumers, ${groups === undefined ? 'no groups' : `${groups.groups} groups of ${groups.members}`}, ${delaysOf(shape)}${transactionsOf(shape)}client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 

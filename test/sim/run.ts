@@ -28,7 +28,8 @@ const number = (name: 'seed' | 'count' | 'from'): number => {
 
 const mutation = values.mutation === undefined ? undefined : mutationOf(values.mutation)
 const scenario = values.scenario === undefined ? undefined : scenarioOf(values.scenario)
-const replay = (['mutation', 'scenario'] as const).map(name => values[name] === undefined ? '' : ` --${name} ${values[name]}`).join('')
+const replay = (['mutation', 'scenario'] as const)
+  .map(name => values[name] === undefined ? '' : ` --${name} ${values[name]}`).join('')
 const first = number('seed')
 let failed = 0
 for (let seed = first; seed < first + number('count'); seed++) {

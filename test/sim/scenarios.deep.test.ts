@@ -11,6 +11,6 @@ t.setTimeout(600_000)
 for (const [name, scenario] of Object.entries(scenarios)) {
   t.test(`${name}: ${scenario.story}`, async t => {
     const { error } = await runSeed(firstSeed, { scenario })
-    t.equal(error === undefined ? undefined : failureLines(firstSeed, error, ` --scenario ${name}`).join('\n'), undefined)
+    t.same(error === undefined ? [] : failureLines(firstSeed, error, ` --scenario ${name}`), [])
   })
 }

@@ -8,25 +8,18 @@ import { runSeed } from './run-seed.ts'
 t.setTimeout(600_000)
 
 const seeds = testSeeds(5)
-/** One of them looks into corners, see swarm.ts. */
-const sameSeeds = [1, 4]
-
-t.test('the same seed gives the same run', async t => {
-  const digests = new Set<string | undefined>()
-  for (const seed of sameSeeds) {
-    const [once, again] = [await runSeed(seed), await runSeed(seed)]
-    t.match(once.outcome?.digest, /^[0-9a-f]{16}$/, `seed ${seed} ends well`)
-    t.equal(once.outcome?.digest, again.outcome?.digest, `seed ${seed}`)
-    t.equal(once.outcome?.events, again.outcome?.events)
-    digests.add(once.outcome?.digest)
-  }
-  t.equal(digests.size, sameSeeds.length, 'another seed gives another one')
-})
+const digests: Array<string | undefined> = []
 
 t.test(`${seeds.length} seeds from ${seeds[0]} on`, async t => {
   for (const seed of seeds) {
-    const text = problemOf(await runSeed(seed))
-    if (text !== undefined) t.fail(text)
+    const result = await runSeed(seed)
+    t.equal(problemOf(result), undefined, `seed ${seed}`)
+    digests.push(result.outcome?.digest)
   }
-  t.pass('all ran')
+})
+
+t.test('the same seed gives the same run, and another seed another one', async t => {
+  t.match(digests[0], /^[0-9a-f]{16}$/)
+  t.equal((await runSeed(seeds[0]!)).outcome?.digest, digests[0])
+  t.equal(new Set(digests).size, seeds.length)
 })

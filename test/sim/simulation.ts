@@ -95,9 +95,10 @@ export class Simulation {
     const clients = this.#clients = new ClientNetwork(world, shape.clientLatencyMs)
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
+    const founders = shape.apart ? [] : numbers
     const hasDate = shape.ages || (shape.delays ?? shape.jobs ?? shape.transactions) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
-      number, world, clients, peers, founders: shape.apart ? [] : numbers, config: shape.config, diskMs: shape.diskMs, hasDate
+      number, world, clients, peers, founders, config: shape.config, diskMs: shape.diskMs, hasDate
     }))
     this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
     this.#ledgerOptions = {
@@ -158,7 +159,8 @@ export class Simulation {
     const report = check(this.#ledger.history, { finished: true })
     if (!report.anomalies.isEmpty) world.violate('History', report.anomalies.toString())
     world.run(world.nowMs)
-    if (shape.ages) new IdleWeek({ world, shape, brokers, watch: this.#watch, client: parts[0]!.client, delaysTopic }).pass()
+    const { client } = parts[0]!
+    if (shape.ages) new IdleWeek({ world, shape, brokers, watch: this.#watch, client, delaysTopic }).pass()
     const { ok, failed, unknown } = this.#ledger.counts
     return {
       seed: world.seed,
@@ -278,7 +280,9 @@ export class Simulation {
     }
     const jobs = shape.jobs === undefined
       ? undefined
-      : new Jobs({ shape: shape.jobs, name, firstToken: index * 1e6, client, ledger, tell: what => this.#watch.tell(what) })
+      : new Jobs({
+        shape: shape.jobs, name, firstToken: index * 1e6, client, ledger, tell: what => this.#watch.tell(what)
+      })
     let created = 0
     const admin = new Admin(client('admin'), ledger)
     // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their broker.
@@ -290,7 +294,9 @@ export class Simulation {
     if (delays !== undefined) {
       const delaysAdmin = new Admin(client('admin-delays', delaysTopic), ledger)
       whenRaised(() => delaysAdmin.createTopic({
-        partitions: shape.delays!.partitions, replicas: shape.replicas, configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
+        partitions: shape.delays!.partitions,
+        replicas: shape.replicas,
+        configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
       }, () => { created++ }))
     }
     if (transactions !== undefined) {
@@ -307,7 +313,9 @@ export class Simulation {
       : [new Pruner(client('pruner', prunedTopic), shape.prunePauseMs, shape.deduplicated)]
     const slotAskers = Array.from({ length: shape.ordered ? slotAskersCount : 0 }, (_, i) => new SlotAsker(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what)))
     const prunerAdmin = new Admin(client('pruner-admin', prunedTopic), ledger)
-    const pruned = { partitions: 1, replicas: Math.min(members.length, 3), configs: shape.deduplicated ? dedupSettings : [] }
+    const pruned = {
+      partitions: 1, replicas: Math.min(members.length, 3), configs: shape.deduplicated ? dedupSettings : []
+    }
     for (const pruner of pruners) whenRaised(() => prunerAdmin.createTopic(pruned, () => pruner.start()))
     let last: LastReader | undefined
     return {

@@ -230,6 +230,10 @@ function drawGroups (chance: Chance): GroupsShape | undefined {
   }
 }
 
+const retentions = [
+  undefined, undefined, { name: 'retention.bytes', value: '8192' }, { name: 'retention.ms', value: '4000' }
+]
+
 /** From a chance of its own too. */
 function drawDelays (chance: Chance): DelaysShape | undefined {
   if (chance.next() >= delaysShare) return undefined
@@ -244,7 +248,7 @@ function drawDelays (chance: Chance): DelaysShape | undefined {
     crowded: chance.next() < 0.5,
     floorBytes: chance.next() < 0.7 ? 2048 : 256 << 10,
     halfChecksMax: chance.next() < 0.5 ? 1 : 15,
-    retention: [undefined, undefined, { name: 'retention.bytes', value: '8192' }, { name: 'retention.ms', value: '4000' }][Math.floor(chance.next() * 4)]
+    retention: retentions[Math.floor(chance.next() * retentions.length)]
   }
 }
 
@@ -353,7 +357,8 @@ function lookIntoCorners (shape: BasicShape, chance: Chance): BasicShape {
   // One of three may lose its log, if nobody moves away from the other two meanwhile.
   const mayLoseLog = shape.replicas >= 3 && shape.changePauseMs === Infinity
   const kinds = shape.flush === 'always' ? faultKinds.filter(({ corner, once }) => corner === true && (once !== true || mayLoseLog)) : []
-  return { ...shape, config: { ...shape.config, logSegmentBytes: 1024 }, prunePauseMs: 300, faults: [...kinds, ...shape.faults] }
+  const config = { ...shape.config, logSegmentBytes: 1024 }
+  return { ...shape, config, prunePauseMs: 300, faults: [...kinds, ...shape.faults] }
 }
 
 /** Each seed leaves some kinds out: what always happens together hides what comes of the one alone. */

@@ -7,7 +7,18 @@ import { type WalkName, walks } from './walks/all.ts'
 t.setTimeout(400_000)
 
 /** As many as take some seconds of processor time. */
-const counts: Readonly<Record<WalkName, number>> = { log: 120, producers: 200, transactions: 300, aborted: 60, coordinator: 600, joins: 40, votes: 400, group: 8, replicas: 1000, deletions: 20 }
+const counts: Readonly<Record<WalkName, number>> = {
+  log: 120,
+  producers: 200,
+  transactions: 300,
+  aborted: 60,
+  coordinator: 600,
+  joins: 40,
+  votes: 400,
+  group: 8,
+  replicas: 1000,
+  deletions: 20
+}
 
 for (const [name, walk] of Object.entries(walks)) {
   t.test(`${name} walk`, { skip: (process.env.WALK ?? name) !== name }, async t => {

@@ -143,7 +143,8 @@ export class DelayedProducer {
     const kind = client.below(10)
     const soonMs = client.below(8000)
     // Many messages have the same time: tomorrow, next month, or a whole second.
-    if (kind === 0) return { key: 'ringmq-deliver-at', value: String(beginningMs + (soonMs % 2 === 0 ? 1 : 30) * dayMs) }
+    const farMs = beginningMs + (soonMs % 2 === 0 ? 1 : 30) * dayMs
+    if (kind === 0) return { key: 'ringmq-deliver-at', value: String(farMs) }
     if (kind === 1) return { key: 'ringmq-delay-level', value: String(1 + client.below(2)) }
     if (kind < 5) return { key: 'ringmq-deliver-at', value: String(1000 * Math.floor((this.#dateMs + soonMs) / 1000)) }
     return { key: 'ringmq-delay-ms', value: String(soonMs) }

@@ -28,12 +28,14 @@ export class Groups {
   #stopped = false
   #unread: number
 
-  constructor ({ shape: { groups, members, pauseMs, restless }, name, partitions, client, tell, nextOffset }: GroupsOptions) {
+  constructor ({ shape, name, partitions, client, tell, nextOffset }: GroupsOptions) {
+    const { groups, members, pauseMs, restless } = shape
+    const common = { tell, nextOffset, partitions, pauseMs, restless }
     this.#partitions = Array.from({ length: partitions }, (_, partition) => partition)
     this.#pauseMs = pauseMs
     const names = Array.from({ length: groups }, (_, group) => `${name} group ${group}`)
     this.#members = names.flatMap(group => Array.from({ length: members }, (_, member) =>
-      new GroupMember({ client: client(`${group}-member-${member}`), group, tell, nextOffset, partitions, pauseMs, restless })))
+      new GroupMember({ ...common, client: client(`${group}-member-${member}`), group })))
     this.#outsiders = [...names, `${name} alone`].map(group => new GroupClient({ client: client(`${group}-outsider`), group, tell, nextOffset }))
     this.#unread = this.#outsiders.length
   }

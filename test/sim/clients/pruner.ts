@@ -74,7 +74,7 @@ export class Pruner {
     this.#end = Math.max(this.#end, offset + 1)
     if (firstOffset === undefined) this.#stored.push({ number, offset })
     else if (offset !== firstOffset) {
-      world.violate('RepetitionLeftOut', `${topic}: message ${number} of offset ${firstOffset} is stored again at ${offset}`)
+      world.violate('RepetitionLeftOut', `${topic}: the message of offset ${firstOffset} is stored again at ${offset}`)
     }
   }
 

@@ -112,7 +112,8 @@ export class TransactionalProducer {
     this.#client = options.client
     this.#input = options.input?.(options.client)
     this.#versions = versions[options.version as 1 | 2]
-    this.#coordinator = new Coordinator(options.client, CoordinatorKey.transaction, options.transactionalId, options.lateShare)
+    const { client, transactionalId, lateShare } = options
+    this.#coordinator = new Coordinator(client, CoordinatorKey.transaction, transactionalId, lateShare)
   }
 
   start (): void {

@@ -56,7 +56,8 @@ export class Transactions {
   constructor (options: TransactionsOptions) {
     const { shape, name, world, client, ledger, followers, recordsMax, valueBytesMax, onBatch, tell, skewMs } = options
     const { partitions, ids, plainProducers, pauseMs, timeoutMs, batchesMax, changePauseMs, copiers } = shape
-    const timing = { timeoutMs, pauseMs, changePauseMs, skewMs, lateShare: shape.lateShare, absenceMax: shape.absenceMax }
+    const { lateShare, absenceMax, restless: hesitates } = shape
+    const timing = { timeoutMs, pauseMs, changePauseMs, skewMs, lateShare, absenceMax }
     this.#options = options
     const keys = this.#keys = Array.from({ length: partitions }, (_, partition) => ledger.history.addKey(`${name} transfers/${partition}`))
     const committed = this.#committed = new CommittedLedger(world, { ...options, all: ledger.history, keys })
@@ -65,7 +66,7 @@ export class Transactions {
       ...common, ...more, client: instance => client(`transactor-${first + i}.${instance}`), transactionalId: this.#idOf(first + i)
     }))
     this.#ids = idsFrom(0, ids, {})
-    this.#chain = idsFrom(ids, copiers, { input: (client: SimClient) => this.#inputOf(client), hesitates: shape.restless })
+    this.#chain = idsFrom(ids, copiers, { input: (client: SimClient) => this.#inputOf(client), hesitates })
     const all = [...keys.keys()]
     const plain = Array.from({ length: plainProducers }, (_, i) => new Producer({
       client: client(`plain-${i}`), ledger, keys, partitions: all, idempotent: true, acks: -1, inFlightMax: 3, pauseMs, recordsMax, valueBytesMax, batchesMax: Infinity, deliveryMs: 15_000
@@ -81,7 +82,14 @@ export class Transactions {
   #inputOf (client: SimClient): ChainInput {
     const { onBatch, shape: { pauseMs, restless }, tell } = this.#options
     const member = new GroupMember({
-      client: this.#options.client(`member-${client.name}`), group: this.#group, partitions: this.#keys.length, pauseMs, isMute: true, restless, tell, nextOffset: () => 0
+      client: this.#options.client(`member-${client.name}`),
+      group: this.#group,
+      partitions: this.#keys.length,
+      pauseMs,
+      isMute: true,
+      restless,
+      tell,
+      nextOffset: () => 0
     })
     if (this.#isCalm) member.calm()
     this.#members.push(member)

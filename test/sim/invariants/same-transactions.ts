@@ -18,7 +18,8 @@ export class SameTransactions implements Invariant {
     const found = transactionsOf(snapshot)
     const right = transactionsIn(entries, found?.settledEnd ?? 0, found?.filedEnd ?? 0)
     if (found === undefined && right.open.size === 0 && right.numbers.size === 0) return
-    const wrong = differenceOf('open', found?.open, right.open) ?? differenceOf('aborted', found?.aborted, right.aborted) ??
+    const wrong = differenceOf('open', found?.open, right.open) ??
+      differenceOf('aborted', found?.aborted, right.aborted) ??
       (this.#promises.hasAged() ? undefined : wrongNumber(found?.numbers, right.numbers))
     if (wrong !== undefined) this.#violate('SameTransactions', `${group.name}: by its log, ${wrong} broker ${broker}`)
   }

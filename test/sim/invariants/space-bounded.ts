@@ -40,6 +40,7 @@ export class SpaceBounded implements Invariant {
 
   #coordinatorLog ({ log }: ReplicaView, stateBytes: number): string | undefined {
     const intervalBytes = Math.max(this.#promises.snapshotBytesMin, 4 * stateBytes)
-    return log.bytes <= 4 * intervalBytes ? undefined : `has ${log.bytes} bytes of log for a state of ${stateBytes} bytes`
+    if (log.bytes <= 4 * intervalBytes) return undefined
+    return `has ${log.bytes} bytes of log for a state of ${stateBytes} bytes`
   }
 }

@@ -30,7 +30,8 @@ for (const mutation of chosen) {
   const { isFound, text } = await result.catch((error: Error) => ({ isFound: false, text: error.message }))
   if (!isFound) missed++
   const seconds = ((performance.now() - started) / 1000).toFixed(1)
-  console.log(`${isFound ? 'ok    ' : 'not ok'}  ${mutation.name.padEnd(28)}${finderOf(mutation)}: ${text}  ${seconds} s`)
+  const verdict = isFound ? 'ok    ' : 'not ok'
+  console.log(`${verdict}  ${mutation.name.padEnd(28)}${finderOf(mutation)}: ${text}  ${seconds} s`)
 }
 console.log(`${chosen.length - missed} found, ${missed} not found`)
 if (missed > 0) process.exitCode = 1

@@ -10,6 +10,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = { ...regressi
 
 /** @throws Error  there is none of that name */
 export function scenarioOf (name: string): Scenario {
-  if (!Object.hasOwn(scenarios, name)) throw new Error(`there is no scenario ${name}; there are ${Object.keys(scenarios).join(', ')}`)
+  const names = Object.keys(scenarios)
+  if (!names.includes(name)) throw new Error(`there is no scenario ${name}; there are ${names.join(', ')}`)
   return scenarios[name as ScenarioName]
 }

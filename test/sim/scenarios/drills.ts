@@ -66,7 +66,13 @@ export const drills = {
   },
   rebalances: {
     story: 'members leave and join groups all the time, and commit late for their old partitions',
-    shape: { ...quiet, partitions: 3, clientLatencyMs: 10, diskMs: 0.1, groups: { ...groups, groups: 3, restless: true } },
+    shape: {
+      ...quiet,
+      partitions: 3,
+      clientLatencyMs: 10,
+      diskMs: 0.1,
+      groups: { ...groups, groups: 3, restless: true }
+    },
     script: [{ waitMs: 8000 }]
   },
   'changing-coordinators': {
@@ -102,7 +108,11 @@ export const drills = {
   'short-retention': {
     story: 'a partition whose pending messages were written again is moved to a broker that has nothing of it',
     subject: 'delays',
-    shape: { ...quiet, brokers: 4, delays: { ...delays, askers: 1, pauseMs: 400, retention: { name: 'retention.bytes', value: '2048' } } },
+    shape: {
+      ...quiet,
+      brokers: 4,
+      delays: { ...delays, askers: 1, pauseMs: 400, retention: { name: 'retention.bytes', value: '2048' } }
+    },
     script: [{ waitMs: 14_000 }, { moveTo: ['spare', 'first', 'second'] }, { waitMs: 1000 }]
   },
   jobs: {
@@ -130,7 +140,10 @@ export const drills = {
   },
   repetitions: {
     story: 'producers without sequences repeat what a replaced leader has stored',
-    shape: { deduplicated: true, producers: producers(3, 60).map(one => ({ ...one, idempotent: false, inFlightMax: 1 })) },
+    shape: {
+      deduplicated: true,
+      producers: producers(3, 60).map(one => ({ ...one, idempotent: false, inFlightMax: 1 }))
+    },
     script: times(2, ...deafenLeader)
   },
   'metadata-snapshots': {

@@ -8,7 +8,11 @@ const handOverAndBack = (waitMs: number): Step[] => [{ handTo: 'second' }, { wai
 export const ordinaryLife = {
   'wheel-repeats': {
     story: 'the timing wheel names rows twice while half messages are checked and put in doubt',
-    shape: { ...quiet, ...alone, delays: { ...delays, producers: [], askers: 0, wheelRepeats: true, halfChecksMax: 1, bodiesMs: 30 } },
+    shape: {
+      ...quiet,
+      ...alone,
+      delays: { ...delays, producers: [], askers: 0, wheelRepeats: true, halfChecksMax: 1, bodiesMs: 30 }
+    },
     script: [{ waitMs: 12_000 }]
   },
   'same-time': {
@@ -67,7 +71,11 @@ export const ordinaryLife = {
   },
   'idle-with-short-retention': {
     story: 'a few messages wait for a month in an idle topic with a retention of a second',
-    shape: { ...quiet, ages: true, delays: { ...delays, askers: 0, retention: { name: 'retention.ms', value: '1000' } } },
+    shape: {
+      ...quiet,
+      ages: true,
+      delays: { ...delays, askers: 0, retention: { name: 'retention.ms', value: '1000' } }
+    },
     script: [{ waitMs: 500 }]
   },
   'idle-without-messages': {

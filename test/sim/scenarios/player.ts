@@ -69,7 +69,8 @@ export class Player {
       else if ('waitMs' in step) this.#wait(step.waitMs)
       else {
         const { number } = this.#brokerOf(step.on)
-        this.#until(`broker ${number} notes ${step.awaitNote}`, () => this.#field.world.noted(step.awaitNote, number) > 0)
+        const { world } = this.#field
+        this.#until(`broker ${number} notes ${step.awaitNote}`, () => world.noted(step.awaitNote, number) > 0)
       }
     }
   }
@@ -87,7 +88,7 @@ export class Player {
     const end = this.#inEvent('fault', () => this.#options.nemesis.strike(field, kind, broker, strength))
     this.#playAll(meanwhile)
     this.#wait(endMs - world.nowMs)
-    this.#until(`${fault} has an effect on broker ${broker.number}`, () => world.noted(evidence, broker.number) > before)
+    this.#until(`${fault} affects broker ${broker.number}`, () => world.noted(evidence, broker.number) > before)
     this.#inEvent('fault-over', end)
   }
 
@@ -145,7 +146,7 @@ export class Player {
 
   #brokerOf (role: Role): SimBroker {
     const { brokers } = this.#field
-    if (role === 'leader' || role === 'follower') this.#until('the subject has a leader', () => this.#leader !== undefined)
+    if (role === 'leader' || role === 'follower') this.#until('there is a leader', () => this.#leader !== undefined)
     const broker = role === 'leader'
       ? this.#leader
       : role === 'follower'

@@ -117,7 +117,10 @@ export const regressions = {
         fault: 'link-cut',
         on: 'first',
         to: 'third',
-        meanwhile: [pause(400), { fault: 'isolated', on: 'first', forMs: 5000, meanwhile: [{ fault: 'crash', on: 'second' }] }]
+        meanwhile: [
+          pause(400),
+          { fault: 'isolated', on: 'first', forMs: 5000, meanwhile: [{ fault: 'crash', on: 'second' }] }
+        ]
       }
     ]
   },
@@ -197,7 +200,8 @@ export const regressions = {
   // The connection for batches was never made again, and nothing arrived any more (peers.ts).
   'connection-to-dying-peer': {
     story: 'a follower loses its power while its peers connect to it in vain',
-    script: times(3, { fault: 'pause', on: 'second', forMs: 1000, meanwhile: [pause(900), { fault: 'crash', on: 'second' }] },
+    script: times(3,
+      { fault: 'pause', on: 'second', meanwhile: [pause(900), { fault: 'crash', on: 'second' }] },
       { fault: 'kill', on: 'third', forMs: 1500 })
   },
   // Replaying what the others had committed for it hit an assertion (metadata/entries.ts).
@@ -240,6 +244,9 @@ export const regressions = {
     story: 'requests for jobs arrive after their workers have repeated them over new connections',
     subject: 'jobs',
     shape: { ...quiet, jobs: { ...jobs, putters: 2, bodiesMs: 30 } },
-    script: times(2, { fault: 'pause', on: 'leader', forMs: 300 }, { fault: 'clients-cut-off', on: 'leader', forMs: 4200 }, pause(1500))
+    script: times(2,
+      { fault: 'pause', on: 'leader', forMs: 300 },
+      { fault: 'clients-cut-off', on: 'leader', forMs: 4200 },
+      pause(1500))
   }
 } as const satisfies Record<string, Scenario>

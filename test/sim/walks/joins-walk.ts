@@ -8,6 +8,9 @@ import { Draws } from './draws.ts'
 
 const steps = 40
 
+/** A batch of the transaction with this number. */
+interface Write { readonly correlation: number, readonly number: number }
+
 /** @returns what is wrong, and the steps before it; undefined: nothing */
 export async function walkJoins (seed: number): Promise<string | undefined> {
   const draws = new Draws(seed)
@@ -19,14 +22,16 @@ export async function walkJoins (seed: number): Promise<string | undefined> {
   /** The highest transaction whose marker the partition has stored. */
   let marked = 0
   let heard = 0
-  const writes: Array<{ readonly correlation: number, readonly number: number }> = []
+  let writes: Write[] = []
   const responses: Array<() => void> = []
 
+  const errorCodeOf = ({ correlation }: Write): number | undefined => cluster.answer(leader, correlation)?.errorCode
   const coordinate = (): void => {
     for (const { correlation, question } of cluster.questions(leader).slice(heard)) {
       heard++
       const isOpen = (question as { readonly epoch?: number }).epoch === number - 1
-      const response = { kind: 'transaction-joined', correlation, errorCode: isOpen ? ErrorCode.NONE : ErrorCode.PRODUCER_FENCED, number, missing: [] }
+      const errorCode = isOpen ? ErrorCode.NONE : ErrorCode.PRODUCER_FENCED
+      const response = { kind: 'transaction-joined', correlation, errorCode, number, missing: [] }
       responses.push(() => {
         deeds.push(`response ${response.errorCode} for transaction ${response.number}`)
         leader.tell(response)
@@ -36,10 +41,11 @@ export async function walkJoins (seed: number): Promise<string | undefined> {
   /** The marker has the transaction's own epoch, so the epoch alone does not fence a late batch. */
   const end = async (): Promise<void> => {
     deeds.push(`marker of transaction ${number}`)
-    const errorCode = await cluster.errorOf(leader, cluster.mark(leader, number, { epoch: number - 1, isCommit: false }))
+    const correlation = cluster.mark(leader, number, { epoch: number - 1, isCommit: false })
+    const errorCode = await cluster.errorOf(leader, correlation)
     if (errorCode !== ErrorCode.NONE) throw new Error(`the marker is refused with ${errorCode}`)
     // What is acknowledged from here on was appended behind the marker.
-    for (const write of writes.splice(0)) if (cluster.answer(leader, write.correlation) === undefined) writes.push(write)
+    writes = writes.filter(write => errorCodeOf(write) === undefined)
     marked = number++
     sequence = 0
   }
@@ -49,12 +55,13 @@ export async function walkJoins (seed: number): Promise<string | undefined> {
       const kind = draws.below(5)
       if (kind < 2) {
         deeds.push(`batch ${sequence} of transaction ${number}`)
-        writes.push({ correlation: cluster.write(leader, { epoch: number - 1, sequence: sequence++, adds: true }), number })
+        const correlation = cluster.write(leader, { epoch: number - 1, sequence: sequence++, adds: true })
+        writes.push({ correlation, number })
       } else if (kind < 4) responses.splice(draws.below(responses.length), 1)[0]?.()
       else await end()
       await cluster.run(20)
       coordinate()
-      const late = writes.find(write => write.number <= marked && cluster.answer(leader, write.correlation)?.errorCode === ErrorCode.NONE)
+      const late = writes.find(write => write.number <= marked && errorCodeOf(write) === ErrorCode.NONE)
       if (late !== undefined) throw new Error(`a batch of transaction ${late.number} is stored behind its marker`)
     }
     await done(cluster)
