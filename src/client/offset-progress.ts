@@ -17,6 +17,8 @@ export interface TrackedMessage {
   readonly number: number
   isDone: boolean
   next: TrackedMessage | undefined
+  /** For work that keeps only some messages of a partition in order. */
+  nextInSequence: TrackedMessage | undefined
 }
 
 interface PartitionProgress {
@@ -56,7 +58,7 @@ export class OffsetProgress {
     let partition: PartitionProgress | undefined
     const added = messages.map(message => {
       if (partition === undefined || partition.partition !== message.partition || partition.topic !== message.topic) partition = this.#partitionOf(message.topic, message.partition)
-      const tracked: TrackedMessage = { message, partition, number: partition.count++, isDone: false, next: undefined }
+      const tracked: TrackedMessage = { message, partition, number: partition.count++, isDone: false, next: undefined, nextInSequence: undefined }
       if (partition.last === undefined) partition.first = tracked
       else partition.last.next = tracked
       partition.last = tracked

@@ -25,9 +25,11 @@ export interface OrderedWorkOptions extends OrderOptions, PatienceOptions {
 /** The work of `consumer.forEach`: the message counts as done when it resolves. */
 export type MessageWorker<Key = Buffer, Value = Buffer> = (message: ConsumedMessage<Key, Value>, context: WorkContext) => unknown
 
+/** A linked list of the messages that are not done: shifting an array would cost more than a fast handler. */
 interface Sequence {
   readonly name: string
-  readonly waiting: TrackedMessage[]
+  first: TrackedMessage
+  last: TrackedMessage
 }
 
 export class OrderedWork implements ReadingWork {
@@ -56,9 +58,9 @@ export class OrderedWork implements ReadingWork {
     for (const tracked of this.#progress.add(portion)) {
       const name = this.#nameOf(tracked)
       const sequence = this.#sequences.get(name)
-      if (sequence !== undefined) sequence.waiting.push(tracked)
+      if (sequence !== undefined) sequence.last = sequence.last.nextInSequence = tracked
       else {
-        const added = { name, waiting: [tracked] }
+        const added = { name, first: tracked, last: tracked }
         this.#sequences.set(name, added)
         this.#ready.push(added)
       }
@@ -76,20 +78,32 @@ export class OrderedWork implements ReadingWork {
   async #workOn (): Promise<void> {
     const { context, turns } = this.#reading
     this.#workers++
-    for (let sequence = this.#ready.shift(); sequence !== undefined; sequence = this.#ready.shift()) {
+    for (let sequence = this.#ready.shift(); sequence !== undefined;) {
       while (turns.isDue()) await turns.next()
       if (this.#isOver) break
-      const tracked = sequence.waiting.shift()!
+      const tracked = sequence.first
       try {
         await this.#work(tracked.message, context)
       } catch (error) {
         if (!await this.#repeat(tracked.message, error)) break // what follows it has to wait, and the reading ends
       }
       this.#progress.done(tracked)
-      if (sequence.waiting.length > 0) this.#ready.push(sequence)
-      else this.#sequences.delete(sequence.name)
+      sequence = this.#nextAfter(sequence)
     }
     if (--this.#workers === 0) this.#whenIdle()
+  }
+
+  /** Drops the first message of a sequence. @returns the sequence whose turn it is */
+  #nextAfter (sequence: Sequence): Sequence | undefined {
+    const { first: done } = sequence
+    if (done.nextInSequence === undefined) this.#sequences.delete(sequence.name)
+    else {
+      sequence.first = done.nextInSequence
+      done.nextInSequence = undefined // an old message would keep young ones in memory
+      if (this.#ready.length === 0) return sequence
+      this.#ready.push(sequence)
+    }
+    return this.#ready.shift()
   }
 
   /** Returns true when the work for the message has succeeded after all. */
