@@ -400,10 +400,10 @@ export class Log extends ReadableLog implements Effect {
     if (files.leavingAlways && this.#canSave && !this.#jobs.has('relax')) this.#startJob('relax', out, () => files.relax())
     const isTime = files.flush === 'interval' && nowMs - this.#lastSyncMs >= this.#config.flushIntervalMs
     if (this.#refusal === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) this.#startJob('probe-space', out, () => files.freeBytes())
-    if (((isTime && this.#refusal !== 'full') || (mustSync && files.flush !== 'always')) && this.#canSave && !files.isSynced && !this.#jobs.has('sync')) {
-      this.#lastSyncMs = nowMs
-      this.#startJob('sync', out, () => files.sync())
-    }
+    const isWanted = mustSync ? files.flush !== 'always' : isTime && this.#refusal !== 'full'
+    if (!isWanted || !this.#canSave || files.isSynced || this.#jobs.has('sync')) return
+    this.#lastSyncMs = nowMs
+    this.#startJob('sync', out, () => files.sync())
   }
 
   /** A checkpoint may be written: no work is under way that moves what it would claim. */

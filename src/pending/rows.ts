@@ -2,7 +2,7 @@
  * The rows of a pending store, as columns: a row costs about 36 bytes with its place in the table of ids, however large its message is,
  * which stays in the log. What few rows have, own ids and all that half messages and jobs need, stands apart.
  *
- * The number of a row that ended is given to another. A living row keeps its number, unless {@link Rows.compact} moves it.
+ * The number of a row that ended is given to another. Only {@link Rows.compact} changes that of a living row.
  */
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'

@@ -49,6 +49,7 @@ async function made (t: Test, disk: FaultyDisk, logs: ReactorLogs, spec: Partial
   const told: string[] = []
   const factory = new PartitionFactory({
     context: { init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true } },
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
     metrics: { add: () => {}, set: () => {} },
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },

@@ -116,7 +116,7 @@ export class Carry {
     this.window.clear()
   }
 
-  /** Looks for the next messages of the files. Those with an entry under way, or in an open transaction, leave by themselves, or are found at the next look. */
+  /** Picks the next messages of the files. Busy and open ones leave by themselves, or are found in the next round. */
   #step (round: Round, store: PendingStore, out: Outbox): void {
     if (!this.#replica.canAppend || this.#room.carryBytes <= 0) {
       this.#round = undefined

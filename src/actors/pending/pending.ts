@@ -147,11 +147,12 @@ export class Pending implements RowsWatcher {
   get isDelivering (): boolean { return this.#deliveries.isBusy || this.#carry.isRunning || this.#busy.count > 0 }
   /** See {@link KeptFiles.needsSync}. */
   get needsSync (): boolean { return this.#keptFiles.needsSync }
-  /** Retention must not wait for its next check: jobs have no readers that it could hurt, or the disk is nearly full. */
+  /** Retention must not wait for its next check: jobs have no consumers, or the disk is nearly full. */
   get needsPromptRetention (): boolean { return this.#jobs !== undefined || this.#room.isShort }
   /** {@link releaseFiles} has something to do. */
   get needsUpkeep (): boolean {
-    return this.store !== undefined && (this.#keptFiles.isOutdated(this.store) || this.#room.isShort || this.#isCompacting)
+    const { store } = this
+    return store !== undefined && (this.#keptFiles.isOutdated(store) || this.#room.isShort || this.#isCompacting)
   }
 
   /** The disk has too little room for more messages: what is pending needs it. */
@@ -373,7 +374,8 @@ export class Pending implements RowsWatcher {
   #goOn (out: Outbox, now: number): void {
     this.#jobs?.setTime(now, this.#dateMs(now))
     this.#fold?.advance(out)
-    if (!this.#isReady && this.#term !== 0 && this.#replica.established && this.#fold?.hasReached(this.#ledFrom) === true) {
+    const isEstablished = this.#term !== 0 && this.#replica.established
+    if (!this.#isReady && isEstablished && this.#fold?.hasReached(this.#ledFrom) === true) {
       this.#isReady = true
       if (this.#jobs === undefined) this.#alarms.begin(out)
       else this.#jobs.begin(this.#fold.store, out)

@@ -18,6 +18,7 @@ const mib = 1 << 20
 const hourMs = 3_600_000
 const large = 'x'.repeat(250_000)
 const timing = { tickMs: 500 }
+const stays = (i: number): boolean => i % 1000 === 999
 roomLimits.floorBytesMin = 8 * mib
 windowLimits.threadBytesMax = 4 * mib
 
@@ -39,7 +40,8 @@ function watchRows (test: Pick<typeof t, 'teardown'>): () => Rows[] {
 
 for (const [order, stepMs] of [['oldest', 1], ['newest', -1]] as const) {
   t.test(`deliveries wait for room and go on by themselves, ${order} first`, async t => {
-    const { cluster, leader } = await setUp({ initial: [1], timing, config: { segmentBytesMax: mib, retentionMs: 1000 } })
+    const config = { segmentBytesMax: mib, retentionMs: 1000 }
+    const { cluster, leader } = await setUp({ initial: [1], timing, config })
     const { disk } = leader
     const [waiting] = await put(cluster, leader, later('next month', 720 * hourMs))
     const { baseOffset: prepared } = await cluster.call(leader, { ...append(half('shop/a', 'half')), prepares: true })
@@ -82,8 +84,8 @@ t.test('deliveries hold a limited number of bytes while the disk is slow', async
 t.test('after a burst the rows take little memory, and the messages that outlive it come in time', async t => {
   const tables = watchRows(t)
   const { cluster, leader } = await setUp({ initial: [1, 2], timing, limits: { messageBytesMax: mib } })
-  const stays = (i: number): boolean => i % 1000 === 999
-  await put(cluster, leader, ...Array.from({ length: 6000 }, (_, i) => stays(i) ? later(`${i}`, 60_000, `${i}`) : later('', 0)))
+  const burst = Array.from({ length: 6000 }, (_, i) => stays(i) ? later(`${i}`, 60_000, `${i}`) : later('', 0))
+  await put(cluster, leader, ...burst)
   await cluster.run(40_000)
   t.same(tables().map(({ end }) => end), [6, 6])
   const cancel = { kind: 'pending-ask', action: 'cancel', messages: [{ offset: -1, ownId: '4999' }] }
@@ -93,16 +95,15 @@ t.test('after a burst the rows take little memory, and the messages that outlive
   await done(cluster)
 })
 
-t.test('so do jobs', async t => {
+t.test('after a burst of jobs the rows take little memory, and the remaining jobs keep their order', async t => {
   const tables = watchRows(t)
   const jobs = await setUpJobs({ initial: [1], timing })
   const job = (i: number): object =>
-    ({ tube: i % 1000 === 999 ? 'stays' : 'default', priority: 0, delayMs: 0, ttrMs: hourMs, ownId: '', body: Buffer.from(`${i}`) })
+    ({ tube: stays(i) ? 'stays' : 'a', priority: 0, delayMs: 0, ttrMs: hourMs, ownId: '', body: Buffer.from(`${i}`) })
   const { ids } = await jobs.call({ kind: 'put-jobs', jobs: Array.from({ length: 6000 }, (_, i) => job(i)) })
   const [held] = await jobs.claim({ tubes: ['stays'] })
-  for (const [i, id] of ids.entries()) {
-    if (i % 1000 !== 999) jobs.cluster.ask(jobs.leader, { kind: 'finish-job', id, token: 0, to: 'deleted', delayMs: 0, priority: -1 })
-  }
+  const finish = { kind: 'finish-job', token: 0, to: 'deleted', delayMs: 0, priority: -1 }
+  for (const [i, id] of ids.entries()) if (!stays(i)) jobs.cluster.ask(jobs.leader, { ...finish, id })
   await jobs.cluster.run(40_000)
   t.equal(tables()[0]!.end, 1000, 'a reserved job keeps its number')
   t.ok(await jobs.finish(held.id, held.token, 'deleted'))

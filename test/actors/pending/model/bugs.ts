@@ -18,7 +18,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'a row is busy from the append on, not from the pick': {
     changes: [
       ...change('deliveries.ts', 'this.#busy.add(row)\n', '\n'),
-      ...change('deliveries.ts', 'this.#entries.deliver(table.id(row))', 'if (!this.#busy.has(row)) this.#busy.add(row)\n      this.#entries.deliver(table.id(row))')
+      ...change('deliveries.ts', '      at = writeRecord(', 'if (!this.#busy.has(row)) this.#busy.add(row)\nat = writeRecord(')
     ],
     scenario: 'a cancelled message',
     found: /there is another entry about it/
@@ -78,6 +78,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'a half message is decided twice': {
     changes: change('questions.ts', 'if (this.#busy.has(row)) {', "if (this.#busy.has(row) && action !== 'roll-back') {"),
     scenario: 'a half message',
+    found: /one entry in flight/
+  },
+  'a half message that is named twice is put in doubt twice': {
+    changes: change('half-messages.ts', '[...late]', 'rows.filter(row => late.has(row))'),
+    scenario: 'a half message in doubt',
     found: /one entry in flight/
   },
   'files go that pending messages need': {

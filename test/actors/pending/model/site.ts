@@ -332,7 +332,8 @@ export class Site implements PendingReplica {
     const items = this.wheel.filter(isDue).map(([row]) => row)
     if (items.length === 0) return
     this.wheel = this.wheel.filter(item => !isDue(item))
-    this.bag.push({ kind: 'wheel-due', items, nowMs: this.nowMs, isPartial: false })
+    // Entries of a row's earlier times and earlier owners stay in the wheel, so any row may be named twice.
+    this.bag.push({ kind: 'wheel-due', items: [...items, ...items], nowMs: this.nowMs, isPartial: false })
   }
 
   #answered ({ correlation, errorCode, messages }: PendingAnswered): void {
