@@ -158,12 +158,14 @@ export class MessageWriter {
     if (known !== undefined) return known
     const names = new Set(messages.map(({ topic }) => topic))
     const topics = new Map(await Promise.all(Array.from(names, async name => [name, await this.#router.find(name, true)] as const)))
+    const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
+    if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)
     return messages.map(({ topic }) => topics.get(topic)!)
   }
 
   /** The message names a partition that the topic does not have. */
   #isBeyond (message: MessageToSend, { partitions }: KnownTopic): boolean {
-    return (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
+    return message.partition !== undefined && (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
   }
 
   /** All or, if one of them is wrong, none. */
@@ -174,8 +176,7 @@ export class MessageWriter {
   }
 
   #check (message: MessageToSend, topic: KnownTopic): void {
-    const { name, bytesMax, partitions } = topic
-    if (this.#isBeyond(message, topic)) throw noSuchPartition(message, partitions.length)
+    const { name, bytesMax } = topic
     // Text has up to three bytes for each of its characters. Compression may make room for more.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
@@ -212,7 +213,7 @@ async function locate (placed: readonly Placed[]): Promise<{ results: Array<Sent
   for (const { load, sent } of placed) {
     if (load !== last) answer = await load.answered.catch(asError)
     last = load
-    const offset = answer instanceof Error ? answer : typeof answer === 'number' ? offsetFrom(answer, sent.offset) : await offsetIn(answer, sent.offset).catch(asError)
+    const offset = typeof answer === 'number' ? offsetFrom(answer, sent.offset) : answer instanceof Error ? answer : await offsetIn(answer, sent.offset).catch(asError)
     if (typeof offset === 'number') sent.offset = offset
     else hasFailed = true
     results.push(typeof offset === 'number' ? sent : offset)

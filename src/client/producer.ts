@@ -108,8 +108,14 @@ export class Producer<Key = Bytes, Value = Bytes> {
    */
   async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value>>): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
-    const checked = new Array<MessageToSend>(messages.length)
-    for (let i = 0; i < messages.length; i++) checked[i] = this.#checked(messages[i]!)
+    const serializers = this.#serializers
+    const checked = serializers === undefined
+      ? messages as readonly MessageToSend[]
+      : messages.map(message => serialized<MessageToSend>(message, serializers))
+    for (const message of checked) {
+      const problem = messageToSendProblem(message, this.#settings.partitioner)
+      if (problem !== undefined) throw problem
+    }
     return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
   }
 
