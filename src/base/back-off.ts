@@ -9,7 +9,7 @@ export interface BackOff {
 }
 
 /** Jitter shortens a delay by up to this fraction, as in Kafka's clients. It never lengthens one, so `msMax` holds. */
-const jitterFraction = 0.2
+export const jitterFraction = 0.2
 
 /**
  * Returns the delay before the next attempt, which doubles with each failure.

@@ -9,22 +9,32 @@
  *
  * Each of the two closed phases lasts at most `phaseMsMax`, so that one long job cannot stall all tasks. Two suspects
  * never run at once, however long they take. So a job that ends its process costs any other job at most one crash.
+ *
+ * A kill or an outage leaves many suspects. So a worker that has outlasted one wait is not waited for again, and after
+ * the process was closed for `phaseMsMax` in all, it admits no suspect for as long.
  */
+import { type Clock, systemClock } from '../base/clock.ts'
 import { unlessAborted } from '../client/arguments.ts'
 import { startTimer } from '../client/timers.ts'
 import { within } from './stopping.ts'
 
 export class Isolation {
   readonly #phaseMsMax: number
-  /** Workers that reserve or hold a job. */
-  #workers = 0
+  readonly #clock: Clock
+  /** Workers that reserve or hold a job, and that a suspect waits for. */
+  readonly #workers = new Set<symbol>()
   #closing = new AbortController()
   #opening = Promise.withResolvers<void>()
   #hasSuspect = false
   #whenAlone: () => void = () => {}
+  #closedAtMs = 0
+  /** How long it was closed since the last rest. */
+  #closedMs = 0
+  #restEndMs = -Infinity
 
-  constructor (phaseMsMax: number) {
+  constructor (phaseMsMax: number, clock: Clock = systemClock) {
     this.#phaseMsMax = phaseMsMax
+    this.#clock = clock
   }
 
   /** Aborted while no worker may reserve. It is a new signal after each suspect. */
@@ -32,8 +42,8 @@ export class Isolation {
     return this.#closing.signal
   }
 
-  get hasSuspect (): boolean {
-    return this.#hasSuspect
+  get admitsSuspect (): boolean {
+    return !this.#hasSuspect && this.#clock.monotonicMs() >= this.#restEndMs
   }
 
   /** Resolves when workers may reserve again, or the signal is aborted. */
@@ -42,25 +52,31 @@ export class Isolation {
   }
 
   /** A worker calls this before it reserves, and {@link leave} when it holds no job any more. */
-  enter (): void {
-    this.#workers++
+  enter (): symbol {
+    const worker = Symbol('worker')
+    this.#workers.add(worker)
+    return worker
   }
 
-  leave (): void {
-    if (--this.#workers === 1) this.#whenAlone()
+  leave (worker: symbol): void {
+    this.#workers.delete(worker)
+    if (this.#workers.size === 0) this.#whenAlone()
   }
 
   /**
-   * Calls `run` when all other workers have left. The caller has entered, and there is no other suspect.
+   * Calls `run` when all other workers have left. The caller has checked {@link admitsSuspect}.
    *
    * @param signal  ends the wait for the others; `run` is called all the same
    */
-  async alone (signal: AbortSignal, run: () => Promise<void>): Promise<void> {
+  async alone (worker: symbol, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
     this.#hasSuspect = true
+    this.#closedAtMs = this.#clock.monotonicMs()
+    this.#workers.delete(worker)
     this.#closing.abort()
-    if (this.#workers > 1) {
+    if (this.#workers.size > 0) {
       const othersLeft = new Promise<void>(resolve => { this.#whenAlone = resolve })
       await within(this.#phaseMsMax, unlessAborted(signal, async () => await othersLeft).catch(() => {}))
+      if (!signal.aborted) this.#workers.clear()
     }
     const cancel = startTimer(this.#phaseMsMax, () => this.#open())
     try {
@@ -74,6 +90,12 @@ export class Isolation {
 
   #open (): void {
     if (!this.closed.aborted) return
+    const nowMs = this.#clock.monotonicMs()
+    this.#closedMs += nowMs - this.#closedAtMs
+    if (this.#closedMs >= this.#phaseMsMax) {
+      this.#restEndMs = nowMs + this.#closedMs
+      this.#closedMs = 0
+    }
     this.#closing = new AbortController()
     this.#opening.resolve()
     this.#opening = Promise.withResolvers()

@@ -6,6 +6,7 @@ import { checkedCount, checkedDuration, checkedPriority, checkedTopic, checkedTo
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from './job.ts'
 import { MemoryStorage } from './memory-storage.ts'
+import { ReleaseCounts } from './release-counts.ts'
 import { giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
 import type { JobCounts, JobState, JobStorage, Outcome, SeenJob } from './storage.ts'
 import { StorageCalls } from './storage-calls.ts'
@@ -33,7 +34,7 @@ export interface ReleaseOptions {
   readonly delay?: Duration | undefined
   /**
    * Gives the attempt back, so that the release does not count as a failure. By default this holds for a job that the
-   * handler of a task releases, and after the timeout of a stop.
+   * handler of a task releases, which still sees it in `job.attempts`, and after the timeout of a stop.
    */
   readonly postpone?: boolean | undefined
 }
@@ -47,6 +48,7 @@ export interface StopOptions {
 /** What a task needs of its queue besides the public methods. */
 export interface QueueAccess {
   readonly held: HeldJobs
+  readonly releases: ReleaseCounts
   /** Aborted when the queue begins to stop. */
   readonly draining: AbortSignal
   /** When it settles, no claim is in flight for it, also after an abort. */
@@ -85,6 +87,7 @@ export class JobQueue {
   readonly #storage: JobStorage
   readonly #calls = new StorageCalls()
   readonly #held = new HeldJobs()
+  readonly #releases = new ReleaseCounts()
   readonly #workers: WaitingWorkers
   readonly #cutting = new AbortController()
   readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
@@ -101,6 +104,7 @@ export class JobQueue {
     this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#giveBack(job))
     accesses.set(this, {
       held: this.#held,
+      releases: this.#releases,
       draining: this.#lifecycle.draining,
       reserve: async (topic, signal) => {
         this.#checkOpen()
@@ -231,7 +235,9 @@ export class JobQueue {
     const { postpone = this.cut.aborted || this.#held.of(job)?.hasHandler === true } = options
     if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
     const delayMs = checkedDuration('delay', options.delay, 0) ?? 0
-    await this.#finish(job, { to: 'ready', priority: checkedPriority(options.priority), delayMs, postpone })
+    const priority = checkedPriority(options.priority)
+    if (postpone && options.postpone === undefined) this.#releases.add(job.id)
+    await this.#finish(job, { to: 'ready', priority, delayMs, postpone })
   }
 
   /** Puts a reserved job aside until it is kicked. @throws RingMQError  NOT_RESERVED */
@@ -347,6 +353,7 @@ export class JobQueue {
     const isDone = await this.#storage.finish(job, job.token, outcome)
     this.#held.drop(job)
     if (outcome.to === 'ready') this.#workers.wake()
+    else this.#releases.forget(job.id)
     return isDone
   }
 

@@ -27,6 +27,8 @@ export class Reservation {
   #cancelTimeout = nothing
   #isOver = false
   #isCut = false
+  #hasHung = false
+  #deadlineMs = 0
 
   /** Must be followed by {@link close}. */
   constructor (queue: QueueAccess, job: Job) {
@@ -46,15 +48,16 @@ export class Reservation {
   /** Whether a stop has ended the handler, which then is not to blame for what it throws. */
   get isCut (): boolean { return this.#isCut }
 
+  /** Whether the handler was abandoned because it went on after its timeout. */
+  get hasHung (): boolean { return this.#hasHung }
+
   /**
    * Runs the handler. It rejects without waiting for the handler when others may get the job.
    *
    * @param msMax  after so long the handler is told to end, and the job is no longer touched
    */
   async run (handler: () => unknown, msMax: number): Promise<void> {
-    this.#cancelTimeout = startTimer(msMax, () => {
-      this.#end(new RingMQError('TIMEOUT', `the handler of job ${this.job.id} took longer than ${msMax} ms`))
-    })
+    this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
     await Promise.race([handler(), this.#abandoned.promise])
   }
 
@@ -101,12 +104,27 @@ export class Reservation {
     return this.#hold.outcome !== undefined && this.#queue.held.of(this.job) === undefined
   }
 
+  /**
+   * A handler that goes on regardless is abandoned shortly before the TTR is over, so that there is time to store a
+   * failure. Otherwise it would count as a crash, and each further attempt would hold back all tasks of the process.
+   */
+  #timeOut (msMax: number): void {
+    const { id } = this.job
+    const leftMs = this.#deadlineMs - this.#backOff.msMax - systemClock.monotonicMs()
+    this.#cancelTimeout = startTimer(Math.max(0, leftMs), () => {
+      this.#hasHung = true
+      this.#abandoned.reject(new RingMQError('NOT_RESERVED', `the handler of job ${id} went on after its timeout`))
+    })
+    this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
+  }
+
   /** @param askedMs  the storage may have begun the TTR this early, however late its response was read */
   #renew (askedMs: number): void {
     const { id, ttrMs } = this.job
     const nowMs = systemClock.monotonicMs()
     this.#cancelDeadline()
-    this.#cancelDeadline = startDeadline(nowMs + ttrMs, () => {
+    this.#deadlineMs = nowMs + ttrMs
+    this.#cancelDeadline = startDeadline(this.#deadlineMs, () => {
       this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} is over`))
     })
     this.#touchIn(Math.max(0, Math.floor(askedMs + ttrMs * touchFraction - nowMs)), 0)

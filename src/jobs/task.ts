@@ -1,5 +1,5 @@
 /** Jobs as values with a handler, for programs that do not want to reserve and finish them by hand. */
-import { type BackOff, backOffMs } from '../base/back-off.ts'
+import { type BackOff, backOffMs, jitterFraction } from '../base/back-off.ts'
 import { cryptoChance } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
 import { guarded } from '../client/callbacks.ts'
@@ -56,7 +56,7 @@ export interface TaskOptions<T> {
   readonly crashRetries?: number | undefined
   /**
    * How long a job waits after its first failure, by default `'1s'`. The time doubles with each further one, up to an
-   * hour. Jitter takes up to a fifth off.
+   * hour. Jitter adds up to a quarter.
    */
   readonly backOff?: Duration | undefined
   /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
@@ -72,7 +72,7 @@ const usualRetries = 3
 const backOffMsMax = 3_600_000
 /** Between attempts to reserve while the storage fails. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
-/** For a suspect that arrives while another one runs for long. */
+/** For a suspect that arrives while another one runs for long, or while it is the turn of the other jobs. */
 const suspectDelayMs = 5000
 
 /**
@@ -120,7 +120,9 @@ export class Task<T> {
     this.#concurrency = checkedCount('concurrency', concurrency, 1000)
     this.#retries = checkedRetries('retries', retries)
     this.#crashRetries = checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, usualRetries))
-    this.#backOff = { firstMs: checkedDuration('backOff', options.backOff, 0) ?? 1000, msMax: backOffMsMax }
+    // Jitter only shortens a delay, and a job must wait for at least `backOff`, which may be the window of a rate limit.
+    const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
+    this.#backOff = { firstMs, msMax: backOffMsMax }
     this.#timeoutMs = checkedDuration('timeout', options.timeout, 1) ?? 3_600_000
     this.#onError = onError
   }
@@ -186,23 +188,23 @@ export class Task<T> {
   async #takeJob (): Promise<void> {
     if (this.#reserving.aborted) this.#reserving = AbortSignal.any([this.#stopping, isolation.closed])
     const signal = this.#reserving
-    isolation.enter()
+    const worker = isolation.enter()
     try {
       const job = await this.#access.reserve(this.#topic, signal)
-      if (job !== undefined) await this.#process(job)
+      if (job !== undefined) await this.#process(job, worker)
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
-      isolation.leave()
+      isolation.leave(worker)
     }
   }
 
-  async #process (job: Job): Promise<void> {
+  async #process (job: Job, worker: symbol): Promise<void> {
     // No `using`: an older Node.js must be able to read this file, and say what it needs.
     const reservation = new Reservation(this.#access, job)
     this.#reservations.add(reservation)
     try {
-      await this.#dispatch(reservation)
+      await this.#dispatch(reservation, worker)
     } catch (error) {
       // The job comes back by itself when its TTR is over.
       this.#tell(error, job)
@@ -213,22 +215,21 @@ export class Task<T> {
   }
 
   /** Decides whether the job runs now, runs alone, or does not run. */
-  async #dispatch (reservation: Reservation): Promise<void> {
+  async #dispatch (reservation: Reservation, worker: symbol): Promise<void> {
     const { job } = reservation
     const { id, attempts, crashes = 0 } = job
     // The second limit is for crashes that were not counted: by a storage that cannot, or by an older program.
     if (crashes > this.#crashRetries || attempts - 1 - crashes > this.#retries + this.#crashRetries) {
-      const message = `job ${id} was begun ${attempts - 1} times, and never finished`
-      this.#tell(new RingMQError('TOO_MANY_ATTEMPTS', message), job)
+      this.#tell(neverFinished(id, attempts - 1), job)
       await reservation.finish({ to: 'buried' })
     } else if (isolation.closed.aborted) {
       await reservation.finish(givenBack)
     } else if (crashes === 0) {
       await this.#run(reservation)
-    } else if (isolation.hasSuspect) {
+    } else if (!isolation.admitsSuspect) {
       await reservation.finish({ to: 'ready', delayMs: suspectDelayMs, postpone: true })
     } else {
-      await isolation.alone(this.#stopping, async () => await this.#run(reservation))
+      await isolation.alone(worker, this.#stopping, async () => await this.#run(reservation))
     }
   }
 
@@ -240,7 +241,8 @@ export class Task<T> {
 
   /** Calls the handler. @returns what becomes of the job */
   async #handle (reservation: Reservation): Promise<Outcome> {
-    const { job, signal } = reservation
+    const { job: stored, signal } = reservation
+    const job = { ...stored, attempts: stored.attempts + this.#access.releases.of(stored.id) }
     const run: TaskRun = { job, signal, postpone: delay => this.#postpone(job, delay) }
     const handler = { owners: [this, this.#queue], isRunning: true }
     const call = (): unknown => this.#handler(this.#serializer.deserialize(job.body), run)
@@ -250,9 +252,10 @@ export class Task<T> {
     } catch (error) {
       this.#tell(error, job)
       if (reservation.isCut) return givenBack
-      const failures = job.attempts - (job.crashes ?? 0)
-      if (failures > this.#retries) return { to: 'buried' }
-      return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoChance) }
+      const failures = stored.attempts - (stored.crashes ?? 0)
+      if (failures <= this.#retries) return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoChance) }
+      if (reservation.hasHung) this.#tell(neverFinished(job.id, job.attempts), job)
+      return { to: 'buried' }
     } finally {
       handler.isRunning = false
     }
@@ -271,6 +274,9 @@ export class Task<T> {
     guarded(this.#onError, failure => print(failure, job))(error, job)
   }
 }
+
+const neverFinished = (id: number, attempts: number): RingMQError =>
+  new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was begun ${attempts} times, and never finished`)
 
 const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
 

@@ -1,34 +1,61 @@
 /** The limits of isolating a suspect. What tasks do with it is in task.test.ts. */
 import t from 'tap'
 import { Isolation } from '../../src/jobs/isolation.ts'
+import { VirtualClock } from './virtual-clock.ts'
 
 const never = new AbortController().signal
 
 t.test('neither a long neighbour nor a long suspect stalls the process for ever', async t => {
-  const isolation = new Isolation(1)
+  const isolation = new Isolation(1, new VirtualClock())
   isolation.enter()
-  isolation.enter()
+  const worker = isolation.enter()
   const { promise: ended, resolve: end } = Promise.withResolvers<void>()
   let isRunning = false
-  const running = isolation.alone(never, async () => {
+  const running = isolation.alone(worker, never, async () => {
     isRunning = true
     await ended
   })
   t.strictSame([isolation.closed.aborted, isRunning], [true, false])
   await isolation.opened(never)
-  t.strictSame([isolation.closed.aborted, isRunning, isolation.hasSuspect], [false, true, true], 'only suspects must still wait')
+  t.strictSame([isolation.closed.aborted, isRunning, isolation.admitsSuspect], [false, true, false], 'only suspects must still wait')
   end()
   await running
-  t.equal(isolation.hasSuspect, false)
+  t.equal(isolation.admitsSuspect, true)
 })
 
 t.test('a stop ends the waits', async t => {
   const isolation = new Isolation(Infinity)
   const stopping = new AbortController()
   isolation.enter()
-  isolation.enter()
-  const waits = [isolation.alone(stopping.signal, async () => {}), isolation.opened(stopping.signal)]
+  const worker = isolation.enter()
+  const waits = [isolation.alone(worker, stopping.signal, async () => {}), isolation.opened(stopping.signal)]
   stopping.abort()
   await Promise.all(waits)
   t.equal(isolation.closed.aborted, false)
+})
+
+t.test('a neighbour that has outlasted the wait of one suspect does not hold up the next', async t => {
+  const isolation = new Isolation(1, new VirtualClock())
+  isolation.enter()
+  const worker = isolation.enter()
+  await isolation.alone(worker, never, async () => {})
+  let isRunning = false
+  const running = isolation.alone(worker, never, async () => { isRunning = true })
+  t.equal(isRunning, true)
+  await running
+})
+
+t.test('after suspects have held the other jobs back for a whole phase, those get as much time', async t => {
+  const clock = new VirtualClock()
+  const isolation = new Isolation(60_000, clock)
+  const worker = isolation.enter()
+  let suspects = 0
+  for (; isolation.admitsSuspect && suspects < 100; suspects++) {
+    await isolation.alone(worker, never, async () => clock.advance(5000))
+  }
+  t.equal(suspects, 12)
+  clock.advance(59_999)
+  t.strictSame([isolation.closed.aborted, isolation.admitsSuspect], [false, false])
+  clock.advance(1)
+  t.equal(isolation.admitsSuspect, true)
 })

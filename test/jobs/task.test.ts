@@ -8,7 +8,7 @@ import type { RingMQError } from '../../src/client/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
-import { Task } from '../../src/jobs/task.ts'
+import { Task, type TaskRun } from '../../src/jobs/task.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -273,7 +273,7 @@ t.test('postponing and releasing use up no retries, also when the handler does n
     handler: async (_, { job, postpone }) => {
       const run = attempts.push(job.attempts)
       if (run <= 3) await postpone('1ms')
-      else if (run <= 6) await queue.release(job, { delay: 1 })
+      else if (run <= 6) await queue.release(job, { delay: 1, postpone: true })
       else if (run <= 9) postpone(1).catch(() => {})
       else if (run === 10) postpone('soon' as '1s').catch(() => {})
       else throw Object.assign(new Error('broken'), { code: 'BROKEN' })
@@ -285,6 +285,33 @@ t.test('postponing and releasing use up no retries, also when the handler does n
   await until(async () => (await queue.stats('a')).buried === 1)
   t.strictSame(attempts, [1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2])
   t.strictSame(errors, ['INVALID_ARGUMENT', 'BROKEN'])
+})
+
+t.test('a handler sees its own releases in the attempts, although they use up no retries', async t => {
+  await using queue = await new JobQueue().start()
+  const attempts: number[] = []
+  const handler = async (_: unknown, { job }: TaskRun): Promise<void> => {
+    if (attempts.push(job.attempts) <= 5) await queue.release(job)
+    else throw new Error('broken')
+  }
+  const task = new Task<void>(queue, { topic: 'a', handler, retries: 1, backOff: 0, onError: () => {} })
+  task.start()
+  const id = await task.put()
+  await until(async () => (await queue.stats('a')).buried === 1)
+  await queue.kick(id)
+  await until(() => attempts.length >= 8)
+  await task.stop()
+  t.strictSame(attempts.slice(0, 8), [1, 2, 3, 4, 5, 6, 7, 1])
+})
+
+t.test('a job that has failed waits for at least its back-off', async t => {
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock: new VirtualClock() }) }).start()
+  const handler = (): void => { throw new Error('broken') }
+  new Task<void>(queue, { topic: 'a', handler, backOff: '1m', onError: () => {} }).start()
+  await queue.putBatch(Array.from({ length: 20 }, () => ({ topic: 'a', body: '' })))
+  await until(async () => (await queue.stats('a')).delayed === 20)
+  const { remainingMs } = (await queue.peekNext('a', 'delayed'))!
+  t.ok(remainingMs >= 60_000 && remainingMs <= 75_000, `${remainingMs} ms`)
 })
 
 t.test('a handler that has finished its job goes on undisturbed, and a stop waits for it', async t => {
@@ -358,6 +385,17 @@ t.test('while a suspect runs, its process holds no other job of any task or queu
   t.strictSame(seen.bySuspects, [1, 1, 1])
   t.ok(seen.byOthers.some(count => count > 1), 'the others run side by side')
   t.strictSame(seen.attempts, new Set([1]), 'making room costs no attempt')
+})
+
+t.test('a handler that hangs beyond its timeout has failed, and its job is no suspect', async t => {
+  const storage = new MemoryStorage({ clock: new VirtualClock() })
+  await using queue = await new JobQueue({ storage }).start()
+  const handler = async (): Promise<void> => await new Promise(() => {})
+  const task = new Task<void>(queue, { topic: 'a', handler, retries: 1, backOff: 0, timeout: 1, onError: () => {} })
+  task.start()
+  const id = await task.put(undefined, { ttr: 200 })
+  await until(async () => (await queue.stats('a')).buried === 1)
+  t.match(await queue.peek(id), { attempts: 2, crashes: 0 })
 })
 
 for (const concurrency of [1, 30]) {
