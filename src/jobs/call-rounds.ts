@@ -51,6 +51,8 @@ export class CallRounds<Kind extends string> {
   }
 
   async #runAll (): Promise<void> {
+    // The time until now was that of a blocked event loop, and no silence of the database.
+    this.#answeredMs = systemClock.monotonicMs()
     while (this.#calls.length > 0) await Promise.all(this.#nextRound().map(async call => await this.#start(call)))
     this.#isRunning = false
   }

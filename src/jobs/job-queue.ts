@@ -131,7 +131,8 @@ export class JobQueue {
   /**
    * Reserves no more jobs: waiting calls of `reserve` return undefined. It waits until workers have finished their jobs
    * and earlier calls have their responses; meanwhile workers can still put jobs. When the timeout is over, it aborts
-   * {@link cut}, gives the remaining jobs back at no cost, and fails the remaining calls with `CLOSED`.
+   * {@link cut}, gives the jobs of handlers back at no cost, and fails the remaining calls with `CLOSED`. Other jobs that
+   * are not released then come back after their TTR.
    *
    * Of several timeouts the earliest applies. Inside a handler of one of the queue's tasks it only begins the stop.
    */
@@ -415,7 +416,10 @@ export class JobQueue {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue stops'))
     if (!this.#held.isIdle) {
       await within(reactMsMax, this.#held.idle())
-      for (const { job, outcome } of this.#held.all()) this.#giveBack(job, outcome)
+      // A job that was reserved by hand keeps its reservation: its worker may go on, also in another process.
+      for (const { job, hasHandler, outcome } of this.#held.all()) {
+        if (hasHandler || outcome !== undefined) this.#giveBack(job, outcome)
+      }
     }
     // A claim that is still in flight may bring jobs, which are given back, too.
     await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))

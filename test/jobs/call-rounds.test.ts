@@ -1,5 +1,6 @@
 import t from 'tap'
 import { CallRounds } from '../../src/jobs/call-rounds.ts'
+import { blockEventLoop } from '../client/outage-kit.ts'
 
 /** Calls that say when they begin and end. */
 function started (rounds: CallRounds<'put' | 'change'>): { readonly log: string[], readonly call: (kind: 'put' | 'change', name: string, key?: unknown) => Promise<string> } {
@@ -30,4 +31,11 @@ t.test('calls that wait without any answer are refused', async t => {
   const { log, call } = started(new CallRounds({ put: 1, change: 1 }, 0))
   await t.rejects(call('put', 'a'), { code: 'UNAVAILABLE', canRetry: true })
   t.same(log, [])
+})
+
+t.test('a call is not refused because the program has blocked its event loop after making it', async t => {
+  const { call } = started(new CallRounds({ put: 1, change: 1 }, 500))
+  const putting = call('put', 'a')
+  blockEventLoop(510)
+  t.equal(await putting, 'a')
 })

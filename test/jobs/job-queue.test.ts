@@ -175,6 +175,17 @@ t.test('a stop finishes the calls that were made before it, also those with seve
   t.strictSame(await next.stats('a'), { delayed: 0, ready: 2, reserved: 0, buried: 0 })
 })
 
+t.test('a job that was handed to another process stays reserved after a stop', async t => {
+  const storage = new MemoryStorage()
+  const here = await new JobQueue({ storage }).start()
+  await here.put('a', 'x')
+  const job = await here.reserve('a')
+  await here.stop({ timeout: 0 })
+  await using there = await new JobQueue({ storage }).start()
+  t.equal(await there.reserve('a', { timeout: 0 }), undefined)
+  await t.resolves(there.delete(job!))
+})
+
 t.test('a stop while the storage opens closes it', async t => {
   const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db') })
   const queue = new JobQueue({ storage })

@@ -194,12 +194,15 @@ const rows: Record<string, Row> = {
 
   'timeout of a stop': {
     queue: async (t, cell) => {
-      const job = await cell.reserve()
+      const [job, released] = [await cell.reserve(), await cell.reserve()]
+      cell.queue.cut.addEventListener('abort', () => { cell.queue.release(released).catch(() => {}) })
       const early = sleep(200).then(() => cell.queue.cut.aborted)
       await cell.queue.stop({ timeout: 300 })
-      await cell.until(job.id, 'ready')
-      t.strictSame([await early, cell.queue.cut.aborted, await cell.find(job.id)], [false, true, untouched])
+      t.strictSame([await early, cell.queue.cut.aborted], [false, true])
+      t.match(await cell.find(job.id), { state: 'reserved' }, 'its worker may be another process')
       await t.rejects(cell.queue.delete(job), { code: 'CLOSED' })
+      await cell.until(released.id, 'ready')
+      t.strictSame(await cell.find(released.id), untouched)
     },
     task: async (t, cell) => {
       const heeding = await cell.handle(async (_, { signal }) => await sleep(patientMs, undefined, { signal }))
