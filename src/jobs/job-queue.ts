@@ -131,8 +131,8 @@ export class JobQueue {
   /**
    * Reserves no more jobs: waiting calls of `reserve` return undefined. It waits until workers have finished their jobs
    * and earlier calls have their responses; meanwhile workers can still put jobs. When the timeout is over, it aborts
-   * {@link cut}, gives the jobs of handlers back at no cost, and fails the remaining calls with `CLOSED`. Other jobs that
-   * are not released then come back after their TTR.
+   * {@link cut}, gives the jobs of handlers back at no cost, and fails the remaining calls with `CLOSED`. Other jobs
+   * that are not released then come back after their TTR.
    *
    * Of several timeouts the earliest applies. Inside a handler of one of the queue's tasks it only begins the stop.
    */

@@ -6,7 +6,7 @@
 const jobsMax = 100_000
 
 export class ReleaseCounts {
-  /** By the job's id, the least recently released first. Jobs that other processes finish stay until there is no room. */
+  /** By the job's id, the least recently released first. Jobs that other processes finish stay until it is full. */
   readonly #counts = new Map<number, number>()
 
   of (id: number): number {

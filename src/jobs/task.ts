@@ -120,7 +120,7 @@ export class Task<T> {
     this.#concurrency = checkedCount('concurrency', concurrency, 1000)
     this.#retries = checkedRetries('retries', retries)
     this.#crashRetries = checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, usualRetries))
-    // Jitter only shortens a delay, and a job must wait for at least `backOff`, which may be the window of a rate limit.
+    // Jitter only shortens a delay, and a job must wait for at least `backOff`, such as the window of a rate limit.
     const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
     this.#backOff = { firstMs, msMax: backOffMsMax }
     this.#timeoutMs = checkedDuration('timeout', options.timeout, 1) ?? 3_600_000

@@ -17,7 +17,8 @@ t.test('neither a long neighbour nor a long suspect stalls the process for ever'
   })
   t.strictSame([isolation.closed.aborted, isRunning], [true, false])
   await isolation.opened(never)
-  t.strictSame([isolation.closed.aborted, isRunning, isolation.admitsSuspect], [false, true, false], 'only suspects must still wait')
+  t.strictSame([isolation.closed.aborted, isRunning], [false, true])
+  t.equal(isolation.admitsSuspect, false, 'only suspects must still wait')
   end()
   await running
   t.equal(isolation.admitsSuspect, true)
