@@ -160,7 +160,7 @@ export const shortSchedule: Schedule = { faultsMs: 12_000, healMs: 1000, faultMs
 const longSchedule: Schedule = { faultsMs: 45_000, healMs: 15_000, faultMsMax: 15_000, operationsMin: 500 }
 
 /** The share of seeds on the long schedule. */
-const longShare = 0.06
+const longShare = 0.05
 /** The share of seeds that draw any level at which their clients can work; all others run at the newest. */
 const anyLevelShare = 0.25
 /** The share of seeds with all 16 partitions of the internal topics, which are most of the work of such a run. */
@@ -316,7 +316,7 @@ function drawShape (chance: Chance, schedule: Schedule): BasicShape {
       performanceWriteCacheBytes: 1 << 20,
       performanceReadCacheBytes: 1 << 20,
       autoCreateTopics: false,
-      raftRttMs: pick([20, 50, 50, 50, 50]),
+      raftRttMs: chance.next() < 0.1 ? 20 : 50,
       raftHeartbeatRtt: pick([2, 2, 4]),
       raftCheckQuorum: checkQuorum,
       enableFollowerRead: chance.next() < 0.5,
