@@ -4,7 +4,11 @@
  */
 import { registerHooks } from 'node:module'
 import { pathToFileURL } from 'node:url'
-import root, { type Test } from 'tap'
+import type { Test } from 'tap'
+
+// Before tap loads: it puts the arguments into the name of each `t.testdir()`, which may have only 255 bytes.
+const files = process.argv.splice(2)
+const { default: root } = await import('tap')
 
 /** The subtest of each file that has begun, by the file's URL. */
 export const subtests = new Map<string, Test>()
@@ -23,7 +27,7 @@ registerHooks({
   }
 })
 
-for (const file of process.argv.splice(2)) {
+for (const file of files) {
   root.test(file, async subtest => {
     const before = process.cpuUsage()
     subtest.teardown(() => {
