@@ -97,7 +97,9 @@ export class LogTrimming {
     const { logEndOffset: end } = log
     const isQuiet = end === this.#endSeen && end === log.durableEndOffset && end === highWatermark
     this.#endSeen = end
-    if (this.#snapshot?.isFinal === false && this.#snapshot.offset <= log.snapshotOffset) this.#snapshot = undefined
+    // The steps after a final snapshot wait for an idle disk, so they must not hold up the next snapshot.
+    const isSaved = this.#snapshot !== undefined && this.#snapshot.offset <= log.snapshotOffset
+    if (isSaved && (!this.#snapshot!.isFinal || this.#isDue)) this.#snapshot = undefined
     if (this.#snapshot === undefined && isQuiet) this.#maybeTakeFinal(out, now)
     if (this.#snapshot === undefined && this.#isDue) this.#take(false, out)
     const snapshot = this.#snapshot
@@ -161,7 +163,8 @@ export class LogTrimming {
     const { log } = this.#replica
     if (log.isWorking) return
     if (log.closedEnd < offset) log.endSegment(out)
-    else if (log.firstOffset < offset) log.deleteBefore(offset, out)
+    // The first file may stay: a log that refused writes could not end its segment at the snapshot.
+    else if (log.logStartOffset < offset) log.deleteBefore(offset, out)
     else {
       log.checkpoint(out, { offset: offset - 1 as Offset, bytes })
       this.#snapshot = undefined

@@ -229,6 +229,41 @@ t.test('a log that is used lightly is emptied long before a snapshot is due', as
   await cluster.close()
 })
 
+t.test('a log that was to be emptied while its disk was full is trimmed when there is room', async t => {
+  const sum = new Sum({}, { ...largeSegments, initial: [1] })
+  const { cluster } = sum
+  const node = await sum.deciding()
+  for (let i = 0; i < 100; i++) sum.add(node, 'a'.padEnd(100), i)
+  await cluster.even()
+  node.disk.capacity = node.disk.usedBytes
+  sum.add(node, 'a'.repeat(100_000), 1)
+  await cluster.until(() => node.log.refusal === 'full', 'the disk is full')
+  await cluster.run(6 * 60_000)
+  node.disk.capacity = Infinity
+  await cluster.until(() => node.log.refusal === undefined, 'there is room')
+  sum.add(await sum.deciding(), 'b', 1)
+  await cluster.run(6 * 60_000)
+  t.ok(await storedBytes(node) < 2000)
+  t.same(cluster.crashes, [])
+  await cluster.close()
+})
+
+t.test('a log that is synced by interval stays short if writes resume while it is emptied', async t => {
+  const config = { ...largeSegments.config, flush: 'interval', flushIntervalMs: 500 } as const
+  const sum = new Sum({}, { config, initial: [1] })
+  const { cluster } = sum
+  const node = await sum.deciding()
+  await cluster.run(6 * 60_000)
+  for (let i = 0; i < 100; i++) sum.add(node, 'a', i)
+  await cluster.until(() => node.log.snapshotOffset >= 100, 'the quiet log has its snapshot')
+  for (let i = 0; i < 300; i++) {
+    sum.add(node, 'a'.padEnd(100), i)
+    await cluster.run(100)
+  }
+  t.ok(node.log.bytes < 16_000, `${node.log.bytes} bytes`)
+  await cluster.close()
+})
+
 t.test('the files of a state that has shrunk shrink too', async t => {
   const sum = new Sum({}, { ...largeSegments, initial: [1] })
   const { cluster } = sum
