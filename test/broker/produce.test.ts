@@ -256,6 +256,19 @@ t.test('a producer continues its sequence in a topic that was created again, and
   t.same([await send(fresh, 1), await send(fresh, 1)], [outOfOrder, outOfOrder], 'a new producer starts at 0')
 })
 
+t.test('no batch overtakes a first one that was refused for its delayed messages', async t => {
+  const client = await openClient(t, await openBroker(t))
+  const { producerId } = await client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 1000 })
+  await createTopic(client, 'other')
+  await deleteTopic(client, 'other')
+  await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true' })
+  const producer = { producerId, producerEpoch: 0 }
+  const records = [{ value: 'first', headers: [{ key: 'ringmq-delay-ms', value: 'soon' }] }]
+  const first = batchOf([], { ...producer, baseSequence: 0, records })
+  const second = batchOf(['second'], { ...producer, baseSequence: 1 })
+  for (const batch of [first, second, first, second]) t.not((await append(client, 'orders', 0, batch)).errorCode, 0)
+})
+
 t.test('one more than a thread can have open: what is too much is refused, and nothing is stuck', async t => {
   const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' })
   const client = await openClient(t, broker)

@@ -103,7 +103,7 @@ export class Appends {
     }
     const { delays, prepares = false } = append
     const delayed = limits.delaysByHeaders || delays === true || prepares ? pending.take(records, prepares, limits, now, out) : undefined
-    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#answer(out, replyTo, correlation, delayed.errorCode, -1, 0, delayed)
+    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#refuse(append, delayed.errorCode, out, delayed)
     const baseOffset = delayed?.baseOffset ?? log.logEndOffset
     const { dedup } = this.#state
     const repeated = dedup === undefined || delayed !== undefined || isPart ? undefined : dedup.take(records, baseOffset, this.#options.wallMs(now))
@@ -222,9 +222,9 @@ export class Appends {
     this.#answer(out, replyTo, correlation, confirmed ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
   }
 
-  #refuse ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox): void {
+  #refuse ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox, refused?: Taken): void {
     this.#returning.forget(producerIdOf(records, 0))
-    this.#answer(out, replyTo, correlation, errorCode, -1)
+    this.#answer(out, replyTo, correlation, errorCode, -1, 0, refused)
   }
 
   #answer (out: Outbox, replyTo: ActorId, correlation: number, errorCode: number, baseOffset: number, duplicateCount = 0, refused?: Taken): void {

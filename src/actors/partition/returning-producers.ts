@@ -38,7 +38,7 @@ export class ReturningProducers {
     return false
   }
 
-  /** A batch of the producer was refused before its sequence was checked: it may have been an earlier one. */
+  /** A batch of the producer was refused for another reason than its sequence: it may have been an earlier one. */
   forget (producerId: number): void { this.#lowest.delete(producerId) }
 
   deposed (): void { this.#lowest.clear() }
