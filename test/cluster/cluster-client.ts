@@ -3,6 +3,7 @@
  * connection is dropped and the next broker asked. What it knows of leaders it takes from any broker and from the hints in
  * answers; the newest leader epoch wins.
  */
+import { inspect } from 'node:util'
 import { ErrorCode, errorName } from '../../src/base/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
@@ -78,22 +79,24 @@ export class ClusterClient {
     return this.#addresses[this.#turn++ % this.#addresses.length]!
   }
 
-  /** Asks brokers in turn until `accept` returns something. @throws after `withinMs`, with the last failure */
+  /** Asks brokers in turn until `accept` returns something. @throws after `withinMs`, with each broker's last failure */
   async ask<A extends AnyApi, T> (api: A, version: number, request: RequestToWrite<A>, accept: (response: ResponseToRead<A>) => T | undefined, withinMs = 30_000): Promise<T> {
     const end = performance.now() + withinMs
-    let last = 'no broker answered'
+    const last = new Map<string, string>()
     while (!this.#isClosed) {
+      const address = this.nextAddress()
       try {
-        const accepted = accept(await this.call(this.nextAddress(), api, version, request))
+        const response = await this.call(address, api, version, request)
+        const accepted = accept(response)
         if (accepted !== undefined) return accepted
-        last = 'the answer was refused'
+        last.set(address, inspect(response, { depth: 5, breakLength: Infinity }).slice(0, 300))
       } catch (error) {
-        last = (error as Error).message
+        last.set(address, (error as Error).message)
       }
       if (performance.now() > end) break
       await sleep(pauseMs)
     }
-    throw new Error(`${api.name}: not within ${withinMs} ms: ${last}`)
+    throw new Error(`${api.name}: not within ${withinMs} ms: ${[...last].map(entry => entry.join(' ')).join('; ')}`)
   }
 
   /** What one broker, the next in turn, says of these topics; `null`: of all. @throws when it does not answer */
