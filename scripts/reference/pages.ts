@@ -34,7 +34,7 @@ const topics: Readonly<Record<string, Topic>> = {
     about: 'They read messages, as members of a group or, as a reader, alone. [sdk.md](../sdk.md#consumers) is the guide, and [retries.md](../retries.md) the one for messages that fail.',
     types: [
       'Consumer', 'ConsumerOptions', 'TransactionalConsumer', 'TransactionalConsumerOptions', 'RetryingConsumer', 'RetryingConsumerOptions', 'GroupOptions',
-      'DeadLetters', 'DeadLettersOptions', 'Reader', 'ReaderOptions', 'GroupConsumer'
+      'DeadLetters', 'DeadLettersOptions', 'Reader', 'ReaderOptions', 'GroupConsumer', 'DeserializerOptions'
     ]
   },
   admin: {
