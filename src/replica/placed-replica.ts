@@ -24,6 +24,7 @@
  * An actor with a {@link StateMachineHost} calls that in place of the replica, and its `follow` in {@link PlacedOwner.advanced}.
  */
 import type { Message } from '../base/effect.ts'
+import type { MemberId } from '../base/ids.ts'
 import type { Actor, Outbox, Request } from '../runtime/actor.ts'
 import { Announcements, type AnnouncementsOptions } from './announcements.ts'
 import { HeldRequests } from './held-requests.ts'
@@ -36,6 +37,8 @@ export interface PlacedOwner extends Actor {
   deposed (out: Outbox): void
   /** Role, term, group or high watermark may have moved. */
   advanced (out: Outbox, now: number): void
+  /** Whether requests are in flight that clients cannot repeat. A hand-over waits for them, for up to a second. */
+  hasUnrepeatable? (): boolean
 }
 
 export interface PlacedReplicaOptions extends AnnouncementsOptions {
@@ -51,6 +54,8 @@ export class PlacedReplica {
   readonly #announcements: Announcements
   #leads = false
   #isStuck = false
+  /** Set while a hand-over waits for {@link PlacedOwner.hasUnrepeatable}. */
+  #successor: MemberId | undefined
 
   constructor (options: PlacedReplicaOptions) {
     this.#options = options
@@ -75,6 +80,7 @@ export class PlacedReplica {
 
   /** @returns whether that was all: it was a message of the controller's, or a request that has to wait */
   receive (message: Message, out: Outbox, now: number): boolean {
+    this.resumeHandOver(out, now)
     if (this.#held.isOver(now)) this.#release(out, now)
     if (this.#held.holds && 'replyTo' in message) {
       this.#held.add(message as Request, now)
@@ -97,8 +103,18 @@ export class PlacedReplica {
 
   /** After the replica has handled a message. */
   handled ({ kind }: Message, out: Outbox, now: number): void {
-    if (this.#held.holds && (!this.#replica.undecided || kind === 'undeliverable')) this.#release(out, now)
+    const awaitsLeader = this.#held.holds && this.#successor === undefined
+    if (awaitsLeader && (!this.#replica.undecided || kind === 'undeliverable')) this.#release(out, now)
     this.follow(out, now, kind === 'raft-tick' || kind === 'peer-status')
+    this.resumeHandOver(out, now)
+  }
+
+  /** Call it after a message of the owner's that may have completed an unrepeatable request. */
+  resumeHandOver (out: Outbox, now: number): void {
+    const to = this.#successor
+    if (to === undefined || (this.#mustFinish && !this.#held.isOver(now))) return
+    this.#successor = undefined
+    if (!this.#replica.transfer(to, out)) this.#release(out, now)
   }
 
   /** After anything else that may have moved role, term, group or high watermark. @param look  also who is in sync */
@@ -131,7 +147,13 @@ export class PlacedReplica {
 
   /** Whoever were sent away now would find nobody else who leads yet: requests wait until somebody does. */
   #handOver ({ to }: TransferLeader, out: Outbox, now: number): void {
-    if (this.#replica.transfer(to, out)) this.#held.begin(now)
+    if (this.#mustFinish) this.#successor = to
+    else if (!this.#replica.transfer(to, out)) return
+    this.#held.begin(now)
+  }
+
+  get #mustFinish (): boolean {
+    return this.#replica.role === 'leader' && this.#options.owner.hasUnrepeatable?.() === true
   }
 
   /** Who leads is decided, or the wait was too long: what waited for that is handled now. */

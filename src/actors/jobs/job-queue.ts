@@ -140,6 +140,8 @@ export class JobQueue {
 
   /** Nobody waits for an answer that does not wait for a job. */
   get isIdle (): boolean { return this.#open.size === 0 }
+  /** A put or a kick is in flight, whose outcome would be unknown after a change of leader. */
+  get hasUnrepeatable (): boolean { return !this.#open.all.every(isRepeatable) }
 
   /** Call it before the store applies entries, too: a TTR starts when its reservation is committed. */
   setTime (now: number, dateMs: number): void {

@@ -6,6 +6,7 @@ export class Unanswered<R extends Request> {
   readonly #requests = new NumberMap<R>()
 
   get size (): number { return this.#requests.size }
+  get all (): R[] { return this.#requests.values() }
 
   add (request: R): void {
     this.#requests.set(keyOf(request), request)
@@ -18,7 +19,7 @@ export class Unanswered<R extends Request> {
 
   /** Returns all of them: they are being answered. */
   takeAll (): R[] {
-    const requests = this.#requests.values()
+    const requests = this.all
     this.#requests.clear()
     return requests
   }

@@ -161,6 +161,7 @@ export class Pending implements RowsWatcher {
   get mustStay (): boolean { return this.store !== undefined && this.store.rows.count > 0 }
   /** Whether somebody waits for an answer. */
   get isIdle (): boolean { return this.#questions.count === 0 && this.#jobs?.isIdle !== false }
+  get hasUnrepeatable (): boolean { return this.#jobs?.hasUnrepeatable === true }
 
   /** See {@link Intake.take}. */
   take (records: Uint8Array, prepares: boolean, limits: IntakeLimits, now: number, out: Outbox): Taken | undefined {
