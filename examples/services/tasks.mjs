@@ -16,7 +16,8 @@ new Task(queue, {
   handler: async ({ id, workMs, failures = 0 }, { job, signal }) => {
     await sleep(workMs, undefined, { signal }) // your work
     if (job.attempts <= failures) throw new Error('the box is missing')
-    await queue.put('labels', String(id))
+    // With a uniqueId the put is repeated if the brokers fail over, and it stores one job.
+    await queue.put('labels', String(id), { uniqueId: String(id) })
     console.log(`done ${id}`)
   }
 }).start()

@@ -85,6 +85,7 @@ const abortMsMax = 2000
 const refusals: ReadonlySet<string> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.THROTTLING_QUOTA_EXCEEDED, ErrorCode.KAFKA_STORAGE_ERROR
 ].map(errorName))
+const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have had its effect'
 
 type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobFind | typeof jobTubes
 
@@ -235,7 +236,8 @@ export class JobClient {
         const asking = leader.watch(node, askOwn(connection, api, request(), jobsFeature))
         // At the deadline the call fails with its previous error, which may say that nothing was done.
         const answer = await (canRepeat && connect === undefined ? inTime(asking) : asking)
-        check(answer.errorCode, answer.errorMessage)
+        const isUnknown = !canRepeat && answer.errorCode === ErrorCode.REQUEST_TIMED_OUT
+        check(answer.errorCode, answer.errorMessage ?? (isUnknown ? unknownOutcome : null))
         take?.(answer)
         return answer
       } catch (error) {

@@ -39,10 +39,10 @@ export class JobWaits {
         line?.connection.close()
         const attempt = ++attempts
         const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
-        // The caller has not waited for this connection.
-        if (isOver || attempt !== attempts) opened.connection.close()
-        else line = opened
-        return opened.connection
+        if (!isOver && attempt === attempts) return (line = opened).connection
+        // The caller has moved on, and must not take this connection for the one that its request waits on.
+        opened.connection.close()
+        throw new ClosedError()
       })
     } catch (error) {
       // Its request may still wait at the broker, and would reserve jobs that nobody gets.
