@@ -187,6 +187,8 @@ export class Network implements Actor, SessionHost, RequestContext {
    * @param ofThread  it came to the address of this thread alone
    */
   accept (handle: unknown, remote: string, ofThread = false): void {
+    // This begins a turn: an idle thread's time is seconds old, and coordinators judge requests by a connection's age.
+    this.#out.turnEnd()
     if (this.#closing) this.#connections.turnAway(handle, remote)
     else this.#connections.accept(handle, remote, this.#runtime.now, ofThread ? this.options.threads : undefined)
   }

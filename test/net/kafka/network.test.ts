@@ -1,7 +1,9 @@
 /** The network actor under crashes, moves, full memory and clients that leave: no answer is lost, doubled or another's. */
 import t from 'tap'
+import { systemClock } from '../../../src/base/clock.ts'
 import { ErrorCode } from '../../../src/base/error-code.ts'
 import { apiIndex, metrics } from '../../../src/base/metrics.ts'
+import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
@@ -231,4 +233,13 @@ t.test('large answers that nobody takes are made one at a time', async t => {
   const bytesPerPartition = 26
   t.ok(begun() > 0)
   t.ok(begun() * partitions * bytesPerPartition < 40 << 20, `${begun()} answers`)
+})
+
+t.test('a connection to an idle thread is not dated back to its last turn', async t => {
+  const kit = await NetworkKit.open(t, {})
+  const frames = t.capture(kit.network, 'handleFrame', kit.network.handleFrame)
+  await new Promise(resolve => setTimeout(resolve, 20))
+  const before = systemClock.monotonicMs()
+  await (await kit.connect(t)).call(apiVersions, 0, {})
+  t.ok(frames()[0]!.args[0].openedAt >= before)
 })
