@@ -130,7 +130,8 @@ const atOnce: Checks = {
 const twoDaysLater: Checks = {
   async 'a new producer aborts its open transaction; only committed ones deliver' (t, { sdk, raw, prefix }) {
     const transactionalId = `${prefix}-abandoned`
-    await raw.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000 }, isAccepted)
+    // The abort waits for the elections of several partitions, as the brokers have only just started.
+    await raw.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000 }, isAccepted, 120_000)
     await arrive(t, sdk, `${prefix}-ledger`, ['committed', 'committed, delayed', 'open', 'open, delayed'])
     t.same(await readOffsets(raw, `${prefix}-abandoned`), [])
   },
