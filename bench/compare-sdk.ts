@@ -16,7 +16,7 @@ const options = benchOptions()
 const [revision = 'HEAD'] = options.names
 const earlier = checkOut(revision)
 const roots = [earlier, earlier, projectRoot]
-const works = (['send', 'sendBatch', 'run', 'forEach'] as const).filter(work => wants(options.rows, work))
+const works = (['send', 'sendBatch', 'run', 'forEach', 'loop'] as const).filter(work => wants(options.rows, work))
 const valueBytes = 100
 const messages = 20_000
 const warmupTurns = options.smoke ? 0 : 10

@@ -50,7 +50,13 @@ const works = {
   run: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await consumerOf(client, load).run(messages => took(messages.length))),
   forEach: (client: RingMQ, load: SdkTurns) =>
-    reading(load, async took => await consumerOf(client, load).forEach(() => took(1)))
+    reading(load, async took => await consumerOf(client, load).forEach(() => took(1))),
+  loop: (client: RingMQ, load: SdkTurns) => reading(load, async took => {
+    for await (const { value } of consumerOf(client, load)) {
+      const pause = took(value === null ? 0 : 1)
+      if (pause !== undefined) await pause
+    }
+  })
 }
 
 if (import.meta.main) {

@@ -8,9 +8,9 @@ const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:909
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
 console.log('ready')
 
-await client.consumer({ group: 'shipping', topics: ['orders'] }).forEach(async ({ key, value }) => {
+await client.consumer({ group: 'shipping', topics: ['orders'] }).forEach(async ({ key, value }, { abandoned }) => {
   const { id, workMs } = JSON.parse(value)
-  await sleep(workMs) // your work
+  await sleep(workMs, undefined, { signal: abandoned }) // your work
   await client.producer().send({ topic: 'shipments', key, value: String(id) })
   console.log(`done ${id}`)
 }, { concurrency: 10, orderBy: 'key' })
