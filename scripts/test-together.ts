@@ -10,21 +10,17 @@ import type { Test } from 'tap'
 const files = process.argv.splice(2)
 const { default: root } = await import('tap')
 
-/** The subtest of each file that has begun, by the file's URL. */
-export const subtests = new Map<string, Test>()
+/** The subtest of the file that runs now. */
+export let current: Test = root
 
-const tapUrl = import.meta.resolve('tap')
-
-// What a file imports as tap's root test is its own subtest, so its teardowns and folders end with it.
+// Files and their helpers get the current subtest as tap's root test, so a file's teardowns and folders end with it.
+const tapSource = `
+  export * from ${JSON.stringify(import.meta.resolve('tap'))}
+  export { current as default } from ${JSON.stringify(import.meta.url)}`
 registerHooks({
-  resolve (specifier, context, nextResolve) {
-    if (specifier !== 'tap' || !subtests.has(context.parentURL ?? '')) return nextResolve(specifier, context)
-    const source = `
-      import { subtests } from ${JSON.stringify(import.meta.url)}
-      export * from ${JSON.stringify(tapUrl)}
-      export default subtests.get(${JSON.stringify(context.parentURL)})`
-    return { url: `data:text/javascript,${encodeURIComponent(source)}`, shortCircuit: true }
-  }
+  resolve: (specifier, context, nextResolve) => specifier === 'tap'
+    ? { url: `data:text/javascript,${encodeURIComponent(tapSource)}`, shortCircuit: true }
+    : nextResolve(specifier, context)
 })
 
 for (const file of files) {
@@ -34,8 +30,7 @@ for (const file of files) {
       const { user, system } = process.cpuUsage(before)
       root.comment(`cpu ${(user + system) / 1e6} ${file}`)
     })
-    const url = pathToFileURL(file).href
-    subtests.set(url, subtest)
-    await import(url)
+    current = subtest
+    await import(pathToFileURL(file).href)
   })
 }
