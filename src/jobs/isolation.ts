@@ -24,7 +24,8 @@ export class Isolation {
   /** Workers that reserve or hold a job, and that a suspect waits for. */
   readonly #workers = new Set<symbol>()
   #closing = new AbortController()
-  #opening = Promise.withResolvers<void>()
+  /** The first waiting worker makes it: this module must load on an old Node.js, to name the version needed. */
+  #opening: PromiseWithResolvers<void> | undefined
   #hasSuspect = false
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
@@ -48,7 +49,7 @@ export class Isolation {
 
   /** Resolves when workers may reserve again, or the signal is aborted. */
   async opened (signal: AbortSignal): Promise<void> {
-    await unlessAborted(signal, async () => await this.#opening.promise).catch(() => {})
+    await unlessAborted(signal, async () => await (this.#opening ??= Promise.withResolvers()).promise).catch(() => {})
   }
 
   /** A worker calls this before it reserves, and {@link leave} when it holds no job any more. */
@@ -97,8 +98,8 @@ export class Isolation {
       this.#closedMs = 0
     }
     this.#closing = new AbortController()
-    this.#opening.resolve()
-    this.#opening = Promise.withResolvers()
+    this.#opening?.resolve()
+    this.#opening = undefined
   }
 }
 
