@@ -130,7 +130,7 @@ function put (page: Page, hashed: number, slot: number): void {
 
 /** Neighbours are spread as if by chance: pages that fill up evenly would all be divided at the same time. */
 function hash (offset: number): number {
-  let mixed = offset | 0 ^ Math.imul(offset / 2 ** 32 | 0, 0x9e3779b1)
+  let mixed = offset ^ Math.imul(offset / 2 ** 32 | 0, 0x9e3779b1)
   mixed = Math.imul(mixed ^ mixed >>> 16, 0x85ebca6b)
   mixed = Math.imul(mixed ^ mixed >>> 13, 0xc2b2ae35)
   return mixed ^ mixed >>> 16
