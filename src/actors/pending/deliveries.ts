@@ -31,8 +31,8 @@ import { WriteWindow } from './write-window.ts'
 const deliveriesMax = 2
 /** Memory that is used again. */
 const messagesBytesMax = 2 << 20
-/** Rows that are picked and not gone yet: more would only make the log of memory longer. */
-const busyMax = 65_536
+/** Rows that are picked and not gone yet: more would only make the log of memory longer. Tests make it less. */
+export const deliveryLimits = { busyRowsMax: 65_536 }
 /** When a body that cannot be read is tried again. */
 const retryMs = 1000
 /** While memory or the measurement of the disk allows no more. */
@@ -119,7 +119,9 @@ export class Deliveries {
   /** Goes on as far as the log takes it. */
   advance (store: PendingStore, out: Outbox): void {
     if (this.#room.isShortForDeliveries) return
-    while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax && this.#busy.count < busyMax && this.#replica.canAppend) {
+    while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax && this.#replica.canAppend) {
+      // Rows of commits are busy before they are picked, and only a delivery frees them.
+      if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#room.allowsDelivery) return this.#wait(waitMs, out)
       const delivery = this.#pick(store)

@@ -1,5 +1,6 @@
 /** Many messages are due at once: they fill neither the disk nor memory, and memory returns afterwards. */
 import t from 'tap'
+import { deliveryLimits } from '../../../src/actors/pending/deliveries.ts'
 import { Pending } from '../../../src/actors/pending/pending.ts'
 import { roomLimits } from '../../../src/actors/pending/room.ts'
 import { windowLimits } from '../../../src/actors/pending/write-window.ts'
@@ -110,4 +111,20 @@ t.test('after a burst of jobs the rows take little memory, and the remaining job
   const claimed = await jobs.claim({ tubes: ['stays'], limit: 10 })
   t.same(claimed.map(({ text }) => text), ['1999', '2999', '3999', '4999', '5999'])
   await jobs.done()
+})
+
+t.test('commits are delivered even if they alone make more rows busy than deliveries may', async t => {
+  const { cluster, leader } = await setUp({ initial: [1], timing })
+  const offsets: number[] = []
+  for (let i = 0; i < 30; i++) {
+    const { baseOffset } = await cluster.call(leader, { ...append(half(`shop/${i}`, 'half')), prepares: true })
+    offsets.push(baseOffset)
+  }
+  const { busyRowsMax } = deliveryLimits
+  deliveryLimits.busyRowsMax = 20
+  t.teardown(() => { deliveryLimits.busyRowsMax = busyRowsMax })
+  const messages = offsets.map(offset => ({ offset, ownId: null }))
+  const committed = await cluster.call(leader, { kind: 'pending-ask', action: 'commit', messages })
+  t.match(committed, { messages: offsets.map(() => ({ state: PendingStatus.delivered })) })
+  await done(cluster)
 })
