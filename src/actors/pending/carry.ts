@@ -45,7 +45,7 @@ interface Round {
   /** The first number of a row that was not looked at. */
   next: number
 }
-interface Batch extends RowBodies { readonly bytes: number }
+interface Batch extends RowBodies { bytes: number }
 
 export interface PendingCarryRead extends Message { readonly kind: 'pending-carry-read', readonly carried: Batch }
 export interface PendingCarryStep extends Message { readonly kind: 'pending-carry-step', readonly round: Round }
@@ -138,10 +138,12 @@ export class Carry {
       bytes += table.bodyBytes(row) + this.#entryBytes
     }
     if (rows.length === 0) return this.#goOn(store, pauseMs, out)
-    this.window.take(bytes)
     this.#reading = { rows, bodies: [], bytes }
     const finished: PendingCarryRead = { kind: 'pending-carry-read', carried: this.#reading }
-    out.effect(readBodies(this.#reading, store, this.#replica, this.#reads, finished))
+    const read = readBodies(this.#reading, store, this.#replica, this.#reads, finished)
+    this.#reading.bytes += read.gapsBytes
+    this.window.take(this.#reading.bytes)
+    out.effect(read)
   }
 
   #append ({ rows, bodies, bytes }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {

@@ -38,7 +38,7 @@ const retryMs = 1000
 /** While memory or the measurement of the disk allows no more. */
 const waitMs = 5
 
-interface Delivery extends RowBodies { readonly bytes: number, isRead: boolean }
+interface Delivery extends RowBodies { bytes: number, isRead: boolean }
 
 export interface PendingBodiesRead extends Message { readonly kind: 'pending-bodies-read', readonly delivery: Delivery }
 /** Deliveries may go on: a turn has had its share of them, or they waited for memory or a measurement of the disk. */
@@ -119,17 +119,20 @@ export class Deliveries {
   /** Goes on as far as the log takes it. */
   advance (store: PendingStore, out: Outbox): void {
     if (this.#room.isShortForDeliveries) return
-    while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax && this.#replica.canAppend) {
+    while (this.#due.count + this.#committed.length > 0 && this.#open.length < deliveriesMax) {
+      if (!this.#replica.canAppend) return
       // Rows of commits are busy before they are picked, and only a delivery frees them.
       if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#room.allowsDelivery) return this.#wait(waitMs, out)
       const delivery = this.#pick(store)
       if (delivery === undefined) return
-      this.window.take(delivery.bytes)
       this.#open.push(delivery)
       const finished: PendingBodiesRead = { kind: 'pending-bodies-read', delivery }
-      out.effect(readBodies(delivery, store, this.#replica, this.#reads, finished))
+      const read = readBodies(delivery, store, this.#replica, this.#reads, finished)
+      delivery.bytes += read.gapsBytes
+      this.window.take(delivery.bytes)
+      out.effect(read)
     }
   }
 

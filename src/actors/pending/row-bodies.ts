@@ -8,6 +8,8 @@ import type { PendingReads } from './reads.ts'
 
 /** Bodies with a smaller gap between them are read as one. */
 const gapBytesMax = 8192
+/** All gaps of one read together: they take memory too, and may be a hundred times as large as the bodies. */
+const gapsBytesMax = 1 << 20
 const pieceBytesMax = 1 << 20
 
 export interface RowBodies {
@@ -20,11 +22,19 @@ export interface RowBodies {
 interface FilePieces { readonly segment: number, readonly pieces: Array<{ readonly position: number, bytes: number }>, readonly parts: Part[], bytes: number }
 interface Part { readonly index: number, readonly start: number, readonly end: number }
 
+export interface BodiesRead extends Effect {
+  /** The memory that the read takes besides the bodies. */
+  readonly gapsBytes: number
+}
+
 /** Fills in the bodies, and then posts `finished`. */
-export function readBodies (wanted: RowBodies, store: PendingStore, { log }: PendingReplica, reads: PendingReads, finished: Message): Effect {
-  const files = piecesOf(wanted.rows, store)
+export function readBodies (
+  wanted: RowBodies, store: PendingStore, { log }: PendingReplica, reads: PendingReads, finished: Message
+): BodiesRead {
+  const { files, gapsBytes } = piecesOf(wanted.rows, store)
   const plans = files.map(({ segment }) => log.readStored(segment as Offset, 0, log.durableEndOffset))
   return {
+    gapsBytes,
     run: post => {
       let left = files.length
       const done = (): void => { if (--left === 0) post(finished) }
@@ -46,16 +56,18 @@ export function readBodies (wanted: RowBodies, store: PendingStore, { log }: Pen
   }
 }
 
-function piecesOf (rows: readonly number[], { rows: table }: PendingStore): FilePieces[] {
+function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { files: FilePieces[], gapsBytes: number } {
   const places = rows.map((row, index) => ({ ...table.place(row), index }))
   places.sort((a, b) => a.segment - b.segment || a.position - b.position)
   const files: FilePieces[] = []
+  let gapsBytes = 0
   for (const { segment, position, bytes, index } of places) {
     let file = files.at(-1)
     if (file?.segment !== segment) files.push(file = { segment, pieces: [], parts: [], bytes: 0 })
     const last = file.pieces.at(-1)
     const gap = last === undefined ? Infinity : position - last.position - last.bytes
-    if (gap <= gapBytesMax && last!.bytes + gap + bytes <= pieceBytesMax) {
+    if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
+      gapsBytes += gap
       last!.bytes += gap + bytes
       file.bytes += gap + bytes
     } else {
@@ -64,5 +76,5 @@ function piecesOf (rows: readonly number[], { rows: table }: PendingStore): File
     }
     file.parts.push({ index, start: file.bytes - bytes, end: file.bytes })
   }
-  return files
+  return { files, gapsBytes }
 }

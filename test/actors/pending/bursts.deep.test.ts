@@ -6,6 +6,7 @@ import { roomLimits } from '../../../src/actors/pending/room.ts'
 import { windowLimits } from '../../../src/actors/pending/write-window.ts'
 import { ErrorCode } from '../../../src/base/error-code.ts'
 import { PendingStatus } from '../../../src/base/pending-status.ts'
+import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import type { Rows } from '../../../src/pending/rows.ts'
 import { half } from '../../broker/halves.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
@@ -126,5 +127,27 @@ t.test('commits are delivered even if they alone make more rows busy than delive
   const messages = offsets.map(offset => ({ offset, ownId: null }))
   const committed = await cluster.call(leader, { kind: 'pending-ask', action: 'commit', messages })
   t.match(committed, { messages: offsets.map(() => ({ state: PendingStatus.delivered })) })
+  await done(cluster)
+})
+
+t.test('reads of small messages that lie between ordinary records count towards the limit of bytes', async t => {
+  const { cluster, leader } = await setUp({ initial: [1], timing })
+  for (let i = 0; i < 640; i++) cluster.ask(leader, append(later('due', hourMs), { value: 'x'.repeat(7500) }))
+  await put(cluster, leader, later('next month', 720 * hourMs))
+  let [reading, most] = [0, 0]
+  const { readPieces } = SegmentReader.prototype
+  SegmentReader.prototype.readPieces = function (directory, plan, pieces, done) {
+    const size = pieces.reduce((sum, { bytes }) => sum + bytes, 0)
+    most = Math.max(most, reading += size)
+    readPieces.call(this, directory, plan, pieces, bytes => {
+      reading -= size
+      done(bytes)
+    })
+  }
+  t.teardown(() => { SegmentReader.prototype.readPieces = readPieces })
+  cluster.aheadMs = hourMs
+  await cluster.run(3000)
+  t.match(await totals(cluster, leader), { delivered: 640 })
+  t.ok(most <= windowLimits.threadBytesMax, `${most} bytes`)
   await done(cluster)
 })
