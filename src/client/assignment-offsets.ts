@@ -15,6 +15,8 @@ export class AssignmentOffsets {
   readonly giveUp: AbortSignal
   /** Where partitions go on after a `pause` or `seek`, if the program commits. */
   readonly #positions = new Map<string, NextOffset>()
+  /** The seeks that the program has not committed anything after. A failure goes back to them. */
+  readonly #seeks = new Map<string, NextOffset>()
   readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
   readonly #generation: Generation
   readonly #options: AssignmentOffsetsOptions
@@ -51,11 +53,24 @@ export class AssignmentOffsets {
 
   /** Records that all messages before these offsets are done. */
   async advance (offsets: readonly NextOffset[]): Promise<void> {
-    await this.moveTo(offsets.map(next => this.#finished.listedIn(next)))
+    await this.#moveTo(offsets.map(next => this.#finished.listedIn(next)))
   }
 
   /** Lets partitions go on at these offsets, with every message from there on. */
-  async moveTo (offsets: readonly NextOffset[]): Promise<void> {
+  async seek (offsets: readonly NextOffset[]): Promise<void> {
+    if (!this.#options.commits) for (const next of offsets) this.#seeks.set(partitionName(next), next)
+    await this.#moveTo(offsets)
+  }
+
+  /** Commits offsets at the program's request. */
+  async commit (offsets: readonly NextOffset[]): Promise<void> {
+    const replaced = offsets.flatMap(next => this.#seeks.get(partitionName(next)) ?? [])
+    await this.#member.commit(this.#generation, offsets)
+    // A seek that was carried out during the request is newer than the commit, and stays.
+    for (const [name, seek] of this.#seeks) if (replaced.includes(seek)) this.#seeks.delete(name)
+  }
+
+  async #moveTo (offsets: readonly NextOffset[]): Promise<void> {
     const { commits, onError } = this.#options
     if (!commits) for (const next of offsets) this.#positions.set(partitionName(next), next)
     else if (offsets.length > 0) {
@@ -63,8 +78,9 @@ export class AssignmentOffsets {
     }
   }
 
-  /** After a failure, all that is not committed comes again. */
+  /** After a failure, all messages since the last commit or seek come again. */
   rewind (): void {
     this.#positions.clear()
+    for (const [name, seek] of this.#seeks) this.#positions.set(name, seek)
   }
 }

@@ -51,6 +51,7 @@ export interface ConsumerLoopOptions extends GroupMemberOptions, PatienceOptions
 export interface Assignment {
   readonly generation: Generation
   readonly member: GroupMember
+  readonly offsets: AssignmentOffsets
 }
 
 /** What a consumer tells its handlers. A handler that ends early must throw, or its messages count as done. */
@@ -67,7 +68,6 @@ export interface WorkContext {
 /** Reads an assignment from the committed offsets on; after a failure another one does. */
 export interface Reading extends Assignment {
   readonly feed: MessageFeed
-  readonly offsets: AssignmentOffsets
   readonly context: WorkContext
   readonly turns: EventLoopTurns
   /** Aborted when no further message may be handed to a handler. */
@@ -160,7 +160,7 @@ export class ConsumerLoop {
   async #read (generation: Generation, offsets: AssignmentOffsets, present: TopicIds, until: AbortSignal): Promise<void> {
     const { isolation, messagesMax, onError } = this.#options
     const { expired } = this.#signals
-    await untilAborted(this.#assign(generation), expired)
+    await untilAborted(this.#assign(generation, offsets), expired)
     await this.#seek(generation, offsets)
     const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets, present), until)
     if (starts === undefined) return
@@ -213,13 +213,13 @@ export class ConsumerLoop {
   async #seek ({ topics }: Generation, offsets: AssignmentOffsets): Promise<void> {
     const { control } = this.#options
     const seeks = control.seeksIn(partitionsOf(topics))
-    await offsets.moveTo(seeks)
+    await offsets.seek(seeks)
     control.forget(seeks)
   }
 
-  async #assign (generation: Generation): Promise<void> {
+  async #assign (generation: Generation, offsets: AssignmentOffsets): Promise<void> {
     if (this.#assignment !== undefined) return
-    const assignment = { generation, member: this.#member }
+    const assignment = { generation, member: this.#member, offsets }
     await this.#options.onAssigned?.(assignment)
     this.#assignment = assignment
   }

@@ -129,8 +129,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implem
    */
   async commitOffset (topic: string, partition: number, offset: number): Promise<void> {
     requireWhole('offset', offset, 0)
-    const { member, generation } = this.assignmentOf(topic, partition)
-    await member.commit(generation, [{ topic, partition, offset }])
+    await this.assignmentOf(topic, partition).offsets.commit([{ topic, partition, offset }])
   }
 
   #portionSize (): PortionSize {

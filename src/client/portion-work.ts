@@ -61,8 +61,7 @@ export class PortionWork implements ReadingWork {
 
   async #commit (offsets: readonly NextOffset[]): Promise<void> {
     if (offsets.length === 0) return
-    const { member, generation } = this.#reading
-    await member.commit(generation, offsets)
+    await this.#reading.offsets.commit(offsets)
     for (const next of offsets) if (this.#given.get(partitionName(next)) === next) this.#given.delete(partitionName(next))
   }
 }

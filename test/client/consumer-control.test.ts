@@ -43,6 +43,24 @@ for (const commit of ['auto', 'manual'] as const) {
   })
 }
 
+t.test('with manual commits, a failure goes back to the last seek or commit, whichever came later', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, numbers(6))
+  const seen: string[] = []
+  const failing = new Set(['3', '5'])
+  const onAssigned = async (): Promise<void> => await consumer.seek('numbers', 0, 2)
+  const consumer = client.consumer({ ...group, commit: 'manual', maxMessages: 1, onAssigned })
+  const running = consumer.run(async ([message], { commit }) => {
+    const value = String(message!.value)
+    seen.push(value)
+    if (failing.delete(value)) throw new Error('the database is away')
+    if (value === '4') await commit()
+  })
+  await until(() => seen.length >= 7)
+  await Promise.all([consumer.close(), running])
+  t.same(seen, ['2', '3', '2', '3', '4', '5', '5'])
+})
+
 t.test('a pause outlasts a rebalance, and one partition can be resumed alone', async t => {
   const { broker, client, raw } = await openNumbers(t, 2)
   await put(raw, ['held'], 0)
