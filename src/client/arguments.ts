@@ -10,20 +10,23 @@ export type Bytes = string | Uint8Array
 /** The value of a header. A list repeats the header, once for each element. */
 export type HeaderValue = Bytes | null | ReadonlyArray<Bytes | null>
 
-/** A message to send. */
-export interface ProduceMessage<Key = Bytes, Value = Bytes> {
+/** A message to send. Producers also take one whose `Header` is {@link HeaderValue}, with lists. */
+export interface ProduceMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null> {
   readonly topic: string
   /** Text, bytes or null; `JSON.stringify` makes text of an object. */
   readonly value: Value | null
   /** Messages with the same key go to the same partition. */
   readonly key?: Key | null | undefined
   /** Values by name, such as `{ source: 'web' }`. */
-  readonly headers?: Readonly<Record<string, HeaderValue>> | undefined
+  readonly headers?: Readonly<Record<string, Header>> | undefined
   /** The number of the partition; by default the producer chooses it. */
   readonly partition?: number | undefined
   /** The time of the message; now by default. */
   readonly timestamp?: Moment | undefined
 }
+
+/** A serialized message, whose headers may have lists. */
+export type RawMessage = ProduceMessage<Bytes, Bytes, HeaderValue>
 
 /** Milliseconds, or text such as `'90s'`, `'1h 30m'`, `'30 minutes'` or `'PT1H'`. */
 export type Duration = number | `${number}${DurationUnit}` | `${number}${string}${DurationUnit}` | `P${string}`
@@ -89,14 +92,14 @@ export function optionsProblem (options: object | undefined, names: readonly str
 }
 
 /** Undefined: nothing is wrong with it. */
-export function messageProblem (message: ProduceMessage): RingMQError | undefined {
+export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
   if (value !== null && !isBytes(value)) return topicProblem(topic) ?? invalidArgument('value', value, 'text, a Uint8Array or null; JSON.stringify makes text of an object')
   if (key !== undefined && key !== null && !isBytes(key)) return invalidArgument('key', key, 'text or a Uint8Array')
   return topicProblem(topic) ?? (headers === undefined ? undefined : headersProblem(headers))
 }
 
-function headersProblem (headers: NonNullable<ProduceMessage['headers']>): RingMQError | undefined {
+function headersProblem (headers: NonNullable<RawMessage['headers']>): RingMQError | undefined {
   if (typeof headers !== 'object' || headers === null) return invalidArgument('headers', headers, 'an object with the value of each header')
   if (headers instanceof Map) warnOnce('headers in a Map are not sent: pass Object.fromEntries(headers)')
   for (const name of Object.keys(headers)) {

@@ -1,6 +1,9 @@
 /** What programs do with delayed messages. It checks what they give; the modules that do the work are loaded by the first call. */
 import { delayLevels } from '../base/delay-levels.ts'
-import { allowedDuration, allowedMoment, type Bytes, type CallOptions, type Duration, durationMs, type Moment, momentMs, optionsProblem, type ProduceMessage, requireMoment, topicProblem, unlessAborted } from './arguments.ts'
+import {
+  allowedDuration, allowedMoment, type Bytes, type CallOptions, type Duration, durationMs, type HeaderValue, type Moment,
+  momentMs, optionsProblem, type ProduceMessage, type RawMessage, requireMoment, topicProblem, unlessAborted
+} from './arguments.ts'
 import type { DelayedMessage, DelayedStats, MessageName } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
@@ -69,7 +72,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { id } = await delayed.produceDelayed({ topic: 'orders', value: 'check payment' }, '30m')
    */
-  produceDelayed (message: ProduceMessage<Key, Value>, level: DelayLevel, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayed (message: ProduceMessage<Key, Value, HeaderValue>, level: DelayLevel, options?: DelayOptions): Promise<{ id: string }> {
     const number = typeof level === 'number' ? level : delayLevels.indexOf(level) + 1
     if (delayLevels[number - 1] === undefined) return Promise.reject(invalidArgument('level', level, `1 to 18, or one of ${delayLevels.join(', ')}; produceDelayedAfter takes any other delay`))
     return this.#put(message, 'ringmq-delay-level', number, options)
@@ -80,7 +83,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.produceDelayedAt({ topic: 'orders', value: 'happy new year' }, new Date('2027-01-01'))
    */
-  produceDelayedAt (message: ProduceMessage<Key, Value>, at: Moment, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayedAt (message: ProduceMessage<Key, Value, HeaderValue>, at: Moment, options?: DelayOptions): Promise<{ id: string }> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#put(message, 'ringmq-deliver-at', atMs, options)
@@ -91,14 +94,14 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
    */
-  produceDelayedAfter (message: ProduceMessage<Key, Value>, delay: Duration, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayedAfter (message: ProduceMessage<Key, Value, HeaderValue>, delay: Duration, options?: DelayOptions): Promise<{ id: string }> {
     const delayMs = durationMs(delay)
     if (delayMs === undefined) return Promise.reject(invalidArgument('delay', delay, allowedDuration))
     return this.#put(message, 'ringmq-delay-ms', delayMs, options)
   }
 
   /** The same as {@link produceDelayedAt}. */
-  sendDelayed (message: ProduceMessage<Key, Value>, deliveryTime: Moment, options?: DelayOptions): Promise<{ id: string }> {
+  sendDelayed (message: ProduceMessage<Key, Value, HeaderValue>, deliveryTime: Moment, options?: DelayOptions): Promise<{ id: string }> {
     return this.produceDelayedAt(message, deliveryTime, options)
   }
 
@@ -165,9 +168,9 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /** Not an async function: there may be 100,000 of these a second, and each promise costs. */
-  #put (given: ProduceMessage<Key, Value>, header: Delay['header'], value: number, options: DelayOptions | undefined): Promise<{ id: string }> {
+  #put (given: ProduceMessage<Key, Value, HeaderValue>, header: Delay['header'], value: number, options: DelayOptions | undefined): Promise<{ id: string }> {
     const ownId = options?.ownId
-    let message: ProduceMessage
+    let message: RawMessage
     try {
       message = serialized(given, this.#serializers)
     } catch (problem) {

@@ -4,7 +4,7 @@ import type { Admission } from './admission.ts'
 import { durationMs } from './arguments.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import { parseMessageId } from './message-id.ts'
-import type { MessageToSend, SentMessage } from './message-to-send.ts'
+import type { RawSend, SentMessage } from './message-to-send.ts'
 import type { Partitioner } from './producer-options.ts'
 import type { TopicRouter } from './topic-router.ts'
 
@@ -17,7 +17,7 @@ export class DelayedSends {
   }
 
   /** @param isPart  see {@link Admission.enter} */
-  async send (message: MessageToSend, isPart: boolean): Promise<SentMessage> {
+  async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
     const delay = { header: 'ringmq-delay-ms', value: durationMs(message.delay!)!, ownId: undefined } as const
     const stored = this.#writer.putUntraced(message, delay, isPart)
     this.#inFlight.add(stored)

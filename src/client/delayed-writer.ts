@@ -4,7 +4,7 @@ import type { delayedProduce } from '../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../protocol/apis/half-prepare.ts'
 import { Codec } from '../record/compression.ts'
 import type { Admission } from './admission.ts'
-import type { ProduceMessage } from './arguments.ts'
+import type { RawMessage } from './arguments.ts'
 import { BatchBuilder } from './batch-builder.ts'
 import { BrokerError, topicError } from './broker-error.ts'
 import type { ProducerIdentity } from './cluster.ts'
@@ -71,13 +71,13 @@ export class DelayedWriter {
   }
 
   /** Resolves when the message is stored. What it holds while it waits is all that a call costs, so that is little. @throws RingMQError */
-  put (message: ProduceMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
+  put (message: RawMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
     if (!tracesSends()) return this.putUntraced(message, delay, isPart)
     return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.putUntraced(message!, delay, isPart))
   }
 
   /** As {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
-  async putUntraced (message: ProduceMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
+  async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     try {
@@ -101,7 +101,7 @@ export class DelayedWriter {
   }
 
   /** Puts a message into the batch that fills, as its last one. */
-  #add (topic: KnownTopic, named: number | undefined, message: ProduceMessage, delay: Delay): Load<Batch, Stored> {
+  #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): Load<Batch, Stored> {
     const { header, value: when, ownId } = delay
     const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
     const headers = this.#headers.fill(message)

@@ -9,7 +9,7 @@ import type { NextOffset } from './transaction-session.ts'
 
 /** `ringmq:send`: a call that sends messages, until they are stored or have failed. */
 export interface SendEvent {
-  /** As they are sent, with the headers that carry a trace. */
+  /** As they are sent, with the headers that carry a trace. A header that the program sent as a list is a list here too. */
   readonly messages: readonly MessageToSend[]
   /** What the call returned: where the messages are, or the id of one that is delivered later. */
   readonly result?: SentMessage | readonly SentMessage[] | { readonly id: string }

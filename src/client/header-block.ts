@@ -1,9 +1,9 @@
 /** The headers of one record as they stand in it, without their number; made again and again in the same memory. */
 import { varintLength, writeVarint } from '../record/varint.ts'
-import type { Bytes, ProduceMessage } from './arguments.ts'
+import type { Bytes, RawMessage } from './arguments.ts'
 
 /** A consumed message has the last value of a repeated header in `headers`, and all values in `repeatedHeaders`. */
-interface WithHeaders extends Pick<ProduceMessage, 'headers'> {
+interface WithHeaders extends Pick<RawMessage, 'headers'> {
   readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Bytes | null>>> | undefined
 }
 

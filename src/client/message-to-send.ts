@@ -1,17 +1,22 @@
 /** A message that a program gives to a producer, and what became of it. */
 import { suggestion } from '../base/nearest.ts'
 import {
-  allowedDuration, allowedMoment, type Bytes, type Duration, durationMs, messageProblem, momentMs, type ProduceMessage
+  allowedDuration, allowedMoment, type Bytes, type Duration, durationMs, type HeaderValue, messageProblem, momentMs,
+  type ProduceMessage, type RawMessage
 } from './arguments.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import type { Partitioner } from './producer-options.ts'
 import { isNewWarning, warnOnce } from './warnings.ts'
 
 /** A message to send. One that was consumed can be passed on as it is, with another topic: then it gets a partition and a time of its own. */
-export interface MessageToSend<Key = Bytes, Value = Bytes> extends ProduceMessage<Key, Value> {
+export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
+  extends ProduceMessage<Key, Value, Header> {
   /** Consumers get the message after this time, counted from its arrival at the broker. */
   readonly delay?: Duration | undefined
 }
+
+/** A serialized message for `send`, whose headers may have lists. */
+export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue>
 
 /** Where a message was stored. */
 export interface SentMessage {
@@ -46,7 +51,7 @@ export const sendFields: readonly string[] = [...produceFields, 'delay']
  * @param fields  those that the call knows
  */
 export function messageToSendProblem (
-  message: MessageToSend, partitioner: Partitioner, fields = sendFields
+  message: RawSend, partitioner: Partitioner, fields = sendFields
 ): RingMQError | undefined {
   const problem = messageProblem(message)
   if (problem !== undefined) return problem
@@ -73,18 +78,18 @@ function warnOfField (message: object, name: string, fields: readonly string[]):
 }
 
 /** Whether it was consumed: then its partition and its time are those of where it was read, and do not count. */
-export const isPassedOn = (message: ProduceMessage, partitioner: Partitioner): boolean => 'offset' in message && partitioner !== 'manual'
+export const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean => 'offset' in message && partitioner !== 'manual'
 
 /** The partition that the program has chosen; undefined: the producer chooses. */
-export function namedPartition (message: ProduceMessage, partitioner: Partitioner): number | undefined {
+export function namedPartition (message: RawMessage, partitioner: Partitioner): number | undefined {
   return message.partition === undefined || isPassedOn(message, partitioner) ? undefined : message.partition
 }
 
 /** The time that the program has given the message, in milliseconds since 1970; undefined: it gets the present time. */
-export function namedTimestamp (message: ProduceMessage, partitioner: Partitioner): number | undefined {
+export function namedTimestamp (message: RawMessage, partitioner: Partitioner): number | undefined {
   return message.timestamp === undefined || isPassedOn(message, partitioner) ? undefined : momentMs(message.timestamp)
 }
 
 /** The error for a message that names a partition which its topic does not have. */
-export const noSuchPartition = ({ topic, partition }: ProduceMessage, count: number): RingMQError =>
+export const noSuchPartition = ({ topic, partition }: RawMessage, count: number): RingMQError =>
   invalidArgument('partition', partition, `0 to ${count - 1} in topic ${topic}`)

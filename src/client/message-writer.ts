@@ -6,7 +6,7 @@ import { RingMQError } from './error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchLane, Load } from './lane.ts'
 import {
-  type MessageToSend, namedPartition, namedTimestamp, noSuchPartition, SendBatchError, type SentMessage
+  type RawSend, namedPartition, namedTimestamp, noSuchPartition, SendBatchError, type SentMessage
 } from './message-to-send.ts'
 import type { BatchAnswer } from './open-batch.ts'
 import { PartitionChoice } from './partition-choice.ts'
@@ -29,7 +29,7 @@ export interface MessageWriterOptions {
   /** What is sent belongs to a call that was let in before: see {@link Admission.enter}. */
   readonly isPart: boolean
   /** Takes the messages that have a `delay`. */
-  readonly sendDelayed: (message: MessageToSend, isPart: boolean) => Promise<SentMessage>
+  readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
 }
 
 export class MessageWriter {
@@ -52,17 +52,17 @@ export class MessageWriter {
    * Resolves when the message is stored. It is in its batch before this first waits, unless its topic is not known yet.
    * What it holds while it waits is most of what a call costs, so that is little.
    */
-  send (message: MessageToSend, isPart = this.#options.isPart): Promise<SentMessage> {
+  send (message: RawSend, isPart = this.#options.isPart): Promise<SentMessage> {
     if (!tracesSends()) return this.sendUntraced(message, isPart)
     return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.sendUntraced(message!, isPart))
   }
 
   /** As {@link send}, for a caller that has its own span. */
-  sendUntraced (message: MessageToSend, isPart: boolean): Promise<SentMessage> {
+  sendUntraced (message: RawSend, isPart: boolean): Promise<SentMessage> {
     return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
   }
 
-  async #send (message: MessageToSend, isPart: boolean): Promise<SentMessage> {
+  async #send (message: RawSend, isPart: boolean): Promise<SentMessage> {
     const bytes = sizeOf(message)
     this.#admission.enter(bytes, isPart)
     try {
@@ -76,12 +76,12 @@ export class MessageWriter {
   }
 
   /** As {@link send}. @throws SendBatchError  if some are sent, and some may not be stored */
-  async sendBatch (messages: readonly MessageToSend[], isPart = this.#options.isPart): Promise<SentMessage[]> {
+  async sendBatch (messages: readonly RawSend[], isPart = this.#options.isPart): Promise<SentMessage[]> {
     if (!tracesSends()) return await this.#sendBatch(messages, isPart)
     return await traceSend(this.#router.cluster, messages, true, async messages => await this.#sendBatch(messages, isPart))
   }
 
-  async #sendBatch (messages: readonly MessageToSend[], isPart: boolean): Promise<SentMessage[]> {
+  async #sendBatch (messages: readonly RawSend[], isPart: boolean): Promise<SentMessage[]> {
     let bytes = 0
     let hasDelays = false
     for (const message of messages) {
@@ -99,7 +99,7 @@ export class MessageWriter {
     }
   }
 
-  async #sendMixed (messages: readonly MessageToSend[]): Promise<Array<SentMessage | Error>> {
+  async #sendMixed (messages: readonly RawSend[]): Promise<Array<SentMessage | Error>> {
     const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
     const placed = placing instanceof Promise ? await placing : placing
     const sending = messages.map(message => message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError))
@@ -113,20 +113,20 @@ export class MessageWriter {
   }
 
   /** As `#place` for one message, without its lists. Undefined: the message has to wait for its topic. */
-  #placeAtOnce (message: MessageToSend): Placed | undefined {
+  #placeAtOnce (message: RawSend): Placed | undefined {
     const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic) ? undefined : this.#router.get(message.topic)
     if (topic === undefined || this.#isBeyond(message, topic)) return undefined
     this.#check(message, topic)
     return this.#append(message, topic, systemClock.wallMs())
   }
 
-  #place (messages: readonly MessageToSend[]): Placed[] | Promise<Placed[]> {
+  #place (messages: readonly RawSend[]): Placed[] | Promise<Placed[]> {
     const isBehind = this.#waiting.size > 0 && messages.some(({ topic }) => this.#waiting.has(topic))
     const topics = isBehind ? undefined : this.#topicsOf(messages)
     return topics === undefined ? this.#placeLater(messages) : this.#put(messages, topics)
   }
 
-  async #placeLater (messages: readonly MessageToSend[]): Promise<Placed[]> {
+  async #placeLater (messages: readonly RawSend[]): Promise<Placed[]> {
     const names = new Set(messages.map(({ topic }) => topic))
     const before = Promise.allSettled(Array.from(names, name => this.#waiting.get(name)))
     // Asked at once, so that all who wait for a topic share one answer.
@@ -142,7 +142,7 @@ export class MessageWriter {
   }
 
   /** Undefined: one is not known, or may have got more partitions. */
-  #topicsOf (messages: readonly MessageToSend[]): KnownTopic[] | undefined {
+  #topicsOf (messages: readonly RawSend[]): KnownTopic[] | undefined {
     const topics: KnownTopic[] = []
     let topic: KnownTopic | undefined
     for (const message of messages) {
@@ -153,7 +153,7 @@ export class MessageWriter {
     return topics
   }
 
-  async #find (messages: readonly MessageToSend[]): Promise<KnownTopic[]> {
+  async #find (messages: readonly RawSend[]): Promise<KnownTopic[]> {
     const known = this.#topicsOf(messages)
     if (known !== undefined) return known
     const names = new Set(messages.map(({ topic }) => topic))
@@ -164,18 +164,18 @@ export class MessageWriter {
   }
 
   /** The message names a partition that the topic does not have. */
-  #isBeyond (message: MessageToSend, { partitions }: KnownTopic): boolean {
+  #isBeyond (message: RawSend, { partitions }: KnownTopic): boolean {
     return message.partition !== undefined && (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
   }
 
   /** All or, if one of them is wrong, none. */
-  #put (messages: readonly MessageToSend[], topics: readonly KnownTopic[]): Placed[] {
+  #put (messages: readonly RawSend[], topics: readonly KnownTopic[]): Placed[] {
     for (let i = 0; i < messages.length; i++) this.#check(messages[i]!, topics[i]!)
     const nowMs = systemClock.wallMs()
     return messages.map((message, i) => this.#append(message, topics[i]!, nowMs))
   }
 
-  #check (message: MessageToSend, topic: KnownTopic): void {
+  #check (message: RawSend, topic: KnownTopic): void {
     const { name, bytesMax } = topic
     // Text has up to three bytes for each of its characters. Compression may make room for more.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
@@ -183,7 +183,7 @@ export class MessageWriter {
     if (bytes > bytesMax) throw new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and topic ${name} takes at most ${bytesMax} (max.message.bytes)`)
   }
 
-  #append (message: MessageToSend, topic: KnownTopic, nowMs: number): Placed {
+  #append (message: RawSend, topic: KnownTopic, nowMs: number): Placed {
     const { value, headers } = message
     const { partitioner } = this.#options.settings
     const key = typeof message.key === 'string' ? Buffer.from(message.key) : message.key ?? null
@@ -202,7 +202,7 @@ export class MessageWriter {
 
 /** What a message of a batch takes besides key and value while it waits. */
 const placedBytes = 100
-export const sizeOf = ({ key, value }: MessageToSend): number => (key?.length ?? 0) + (value?.length ?? 0)
+export const sizeOf = ({ key, value }: RawSend): number => (key?.length ?? 0) + (value?.length ?? 0)
 
 /** Waits for the answers to several batches. */
 async function locate (placed: readonly Placed[]): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {

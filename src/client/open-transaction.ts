@@ -1,12 +1,12 @@
 /** What the work of a transaction sends: in batches for each partition, in order, until the first failure. */
 import type { Admission } from './admission.ts'
-import { durationMs } from './arguments.ts'
+import { durationMs, type HeaderValue } from './arguments.ts'
 import { BatchBuilder, codecFor } from './batch-builder.ts'
 import { BrokerError, checkTopic } from './broker-error.ts'
 import { brokerTimeoutMs, retrying } from './deadlines.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { Lane, Lanes } from './lane.ts'
-import { type MessageToSend, messageToSendProblem, type SentMessage } from './message-to-send.ts'
+import { type MessageToSend, type RawSend, messageToSendProblem, type SentMessage } from './message-to-send.ts'
 import { MessageWriter } from './message-writer.ts'
 import type { GroupMemberName, OffsetToCommit, Transaction } from './producer.ts'
 import type { BatchSettings } from './producer-options.ts'
@@ -93,9 +93,9 @@ export class OpenTransaction implements Transaction {
     return undefined
   }
 
-  send (given: MessageToSend<unknown, unknown>, serializers?: AnySerializers): Promise<SentMessage> {
+  send (given: MessageToSend<unknown, unknown, HeaderValue>, serializers?: AnySerializers): Promise<SentMessage> {
     return this.#track(async () => {
-      const message = serialized<MessageToSend>(given, serializers)
+      const message = serialized<RawSend>(given, serializers)
       const problem = messageToSendProblem(message, this.#settings.partitioner)
       if (problem !== undefined) throw problem
       return await this.#writer.send(message)
@@ -103,7 +103,7 @@ export class OpenTransaction implements Transaction {
   }
 
   /** In a transaction only a header can delay a message, and a topic without `ringmq.delay` would ignore that. */
-  async #sendDelayed ({ delay, ...message }: MessageToSend): Promise<SentMessage> {
+  async #sendDelayed ({ delay, ...message }: RawSend): Promise<SentMessage> {
     const { topic } = message
     if (!this.#takesDelays.has(topic)) this.#takesDelays.set(topic, takesDelays(this.#router, topic))
     if (await this.#takesDelays.get(topic) !== true) {

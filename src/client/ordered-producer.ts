@@ -2,10 +2,10 @@
  * Sends messages that stay in order within their message group: all of a group go to one partition, also when the topic gets more of them.
  * Groups are spread evenly over the partitions. This is what programs use; the modules that do the work are loaded by the first call.
  */
-import { type Bytes, optionsProblem } from './arguments.ts'
+import { type Bytes, type HeaderValue, optionsProblem } from './arguments.ts'
 import { invalidArgument } from './error.ts'
 import type { LazyParts } from './lazy-parts.ts'
-import { type MessageToSend, messageToSendProblem, sendFields, type SentMessage } from './message-to-send.ts'
+import { type MessageToSend, messageToSendProblem, type RawSend, sendFields, type SentMessage } from './message-to-send.ts'
 import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
 import type { ProducerOptions } from './producer-options.ts'
 import { type AnySerializers, checkSerializers, serialized } from './serializers.ts'
@@ -16,10 +16,12 @@ export type OrderedProducerOptions<Key = Bytes, Value = Bytes> =
   Omit<ProducerOptions<Key, Value>, 'acks' | 'partitioner' | 'transactionalId' | 'timeout'>
 
 /** A message of a group, whose topic and partition are known. */
-export type MessageContent<Key = Bytes, Value = Bytes> = Omit<MessageToSend<Key, Value>, 'topic' | 'partition'>
+export type MessageContent<Key = Bytes, Value = Bytes, Header extends HeaderValue = HeaderValue> =
+  Omit<MessageToSend<Key, Value, Header>, 'topic' | 'partition'>
 
 /** A message that stays in order with the others of its group. */
-export interface OrderedMessage<Key = Bytes, Value = Bytes> extends MessageContent<Key, Value> {
+export interface OrderedMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
+  extends MessageContent<Key, Value, Header> {
   /** What belongs together, such as the number of a customer. It is also the message's key, unless that has one. */
   readonly messageGroup: string
 }
@@ -59,7 +61,9 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * @example
    * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
    */
-  async sendOrderedMessages (topic: string, messages: ReadonlyArray<OrderedMessage<Key, Value>>): Promise<SentMessage[]> {
+  async sendOrderedMessages (
+    topic: string, messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
+  ): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
     return await this.#send(messages.map(message => this.#grouped(topic, message.messageGroup, message)))
   }
@@ -95,9 +99,10 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await producer.sendOrdered({ orderKey: 'user-123', message: { topic: 'user-events', value: 'login' } })
    */
-  async sendOrdered (
-    { orderKey, message }: { readonly orderKey: string, readonly message: Omit<MessageToSend<Key, Value>, 'partition'> }
-  ): Promise<SentMessage> {
+  async sendOrdered ({ orderKey, message }: {
+    readonly orderKey: string
+    readonly message: Omit<MessageToSend<Key, Value, HeaderValue>, 'partition'>
+  }): Promise<SentMessage> {
     return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))
   }
 
@@ -111,7 +116,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
 
   #grouped (topic: string, messageGroup: string, given: MessageContent<Key, Value>): GroupedMessage {
     if (typeof messageGroup !== 'string' || messageGroup === '') throw invalidArgument('messageGroup', messageGroup, 'a text that the messages of a group have in common')
-    const content = serialized<MessageToSend>(given, this.#serializers)
+    const content = serialized<RawSend>(given, this.#serializers)
     if (content?.partition !== undefined && !('offset' in content)) {
       warnOnce('the partition of an ordered message has no effect: its message group chooses the partition')
     }

@@ -2,13 +2,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Admission } from './admission.ts'
 import { GroupSlots } from './group-slots.ts'
-import type { MessageToSend, SentMessage } from './message-to-send.ts'
+import type { RawSend, SentMessage } from './message-to-send.ts'
 import { allSent, sizeOf } from './message-writer.ts'
 import { ProducerWriter } from './producer-writer.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { TopicRouter } from './topic-router.ts'
 
-export interface GroupedMessage extends MessageToSend {
+export interface GroupedMessage extends RawSend {
   readonly messageGroup: string
   /** That of the group, once it is known. */
   partition: number | undefined

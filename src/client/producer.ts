@@ -1,8 +1,8 @@
 /** Sends messages, each for itself or several in a transaction. This is what programs use; the modules that do the work are loaded by the first call. */
-import { type Bytes, type CallOptions, optionsProblem } from './arguments.ts'
+import { type Bytes, type CallOptions, type HeaderValue, optionsProblem } from './arguments.ts'
 import { invalidArgument } from './error.ts'
 import type { LazyParts } from './lazy-parts.ts'
-import { type MessageToSend, messageToSendProblem, type SentMessage } from './message-to-send.ts'
+import { type MessageToSend, messageToSendProblem, type RawSend, type SentMessage } from './message-to-send.ts'
 import type { Handlers } from './open-client.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 import type { ProducerSettings } from './producer-options.ts'
@@ -36,7 +36,7 @@ export interface Transaction<Key = Bytes, Value = Bytes> {
    *
    * @example tx.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
-  send (message: MessageToSend<Key, Value>): Promise<SentMessage>
+  send (message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage>
   /**
    * Commits offsets of a consumer group with the transaction, so that what was read counts as read exactly if its results are sent.
    *
@@ -82,8 +82,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
    *
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
-  send (message: MessageToSend<Key, Value>): Promise<SentMessage> {
-    let checked: MessageToSend
+  send (message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage> {
+    let checked: RawSend
     try {
       checked = this.#checked(message)
     } catch (problem) {
@@ -94,7 +94,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
   }
 
   /** Apart from `send`, where its closure would cost each call an allocation. */
-  #sendOnceLoaded (message: MessageToSend): Promise<SentMessage> {
+  #sendOnceLoaded (message: RawSend): Promise<SentMessage> {
     return this.#parts.use(({ writer }) => writer.messages.send(message))
   }
 
@@ -106,12 +106,12 @@ export class Producer<Key = Bytes, Value = Bytes> {
    *
    * @example await producer.sendBatch(lines.map(value => ({ topic: 'lines', value })))
    */
-  async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value>>): Promise<SentMessage[]> {
+  async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value, HeaderValue>>): Promise<SentMessage[]> {
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
     const serializers = this.#serializers
     const checked = serializers === undefined
-      ? messages as readonly MessageToSend[]
-      : messages.map(message => serialized<MessageToSend>(message, serializers))
+      ? messages as readonly RawSend[]
+      : messages.map(message => serialized<RawSend>(message, serializers))
     for (const message of checked) {
       const problem = messageToSendProblem(message, this.#settings.partitioner)
       if (problem !== undefined) throw problem
@@ -155,8 +155,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
       handlers.track(() => transactions.run(open => work(typed(open)), options.signal)))
   }
 
-  #checked (given: MessageToSend<Key, Value>): MessageToSend {
-    const message = serialized<MessageToSend>(given, this.#serializers)
+  #checked (given: MessageToSend<Key, Value, HeaderValue>): RawSend {
+    const message = serialized<RawSend>(given, this.#serializers)
     const problem = messageToSendProblem(message, this.#settings.partitioner)
     if (problem !== undefined) throw problem
     return message

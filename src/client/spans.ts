@@ -7,7 +7,7 @@ import type * as Api from '@opentelemetry/api'
 import type { HostPort } from '../base/address.ts'
 import { loadPackage } from '../base/load-package.ts'
 import { withoutSecrets } from '../base/secrets.ts'
-import type { ProduceMessage } from './arguments.ts'
+import type { RawMessage } from './arguments.ts'
 import { RingMQError } from './error.ts'
 import type { ConsumedMessage } from './message-feed.ts'
 import type { SentMessage } from './message-to-send.ts'
@@ -20,7 +20,7 @@ export interface SpanClient {
   readonly address: HostPort
 }
 
-type Headers = NonNullable<ProduceMessage['headers']>
+type Headers = NonNullable<RawMessage['headers']>
 type Operation = keyof typeof operationTypes
 
 const operationTypes = { send: 'send', process: 'process', commit: 'settle' } as const
@@ -49,7 +49,7 @@ function load (): boolean {
  * Sends messages with headers that carry the trace on. A message that has such headers keeps them, unless it was consumed and is now passed on by work
  * that has a span: then this span comes in between.
  */
-export async function sendInSpan<M extends ProduceMessage, R> (
+export async function sendInSpan<M extends RawMessage, R> (
   client: SpanClient, messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>
 ): Promise<R> {
   const { context, propagation, SpanKind, trace } = api!
@@ -168,7 +168,7 @@ const contextOf = (headers: Headers, outer = api!.ROOT_CONTEXT): Api.Context => 
 /** The span in which a message was sent; undefined: its headers name none. */
 const originOf = (headers: Headers | undefined): Api.SpanContext | undefined => headers === undefined ? undefined : api!.trace.getSpanContext(contextOf(headers))
 
-function withoutTrace<M extends ProduceMessage> (message: M): M {
+function withoutTrace<M extends RawMessage> (message: M): M {
   const names = api!.propagation.fields()
   return { ...message, headers: Object.fromEntries(Object.entries(message.headers ?? {}).filter(([name]) => !names.includes(name))) }
 }

@@ -1,7 +1,8 @@
 /** Tells of what the SDK does: on diagnostics channels, and as OpenTelemetry spans. While nobody wants to know, work runs as it is. */
-import type { ProduceMessage } from './arguments.ts'
+import type { RawMessage } from './arguments.ts'
 import { committing, processing, sending } from './diagnostics.ts'
 import type { ConsumedMessage } from './message-feed.ts'
+import type { MessageToSend } from './message-to-send.ts'
 import { commitInSpan, hasTracer, processInSpan, sendInSpan, type SpanClient } from './spans.ts'
 import type { NextOffset } from './transaction-session.ts'
 
@@ -9,10 +10,11 @@ import type { NextOffset } from './transaction-session.ts'
 export const tracesSends = (): boolean => sending.hasSubscribers || hasTracer()
 
 /** Sends messages, with headers that carry the trace if there is one. */
-export async function traceSend<M extends ProduceMessage, R> (
+export async function traceSend<M extends RawMessage, R> (
   client: SpanClient, messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>
 ): Promise<R> {
-  const tell = async (messages: readonly M[]): Promise<R> => await sending.tracePromise(async () => await send(messages), { messages })
+  const tell = async (messages: readonly M[]): Promise<R> =>
+    await sending.tracePromise(async () => await send(messages), { messages: messages as readonly MessageToSend[] })
   return hasTracer() ? await sendInSpan(client, messages, isBatch, tell) : await tell(messages)
 }
 

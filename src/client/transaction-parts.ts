@@ -1,7 +1,7 @@
 /** What a TransactionProducer does at the brokers: stores half messages, decides them, and answers the checks of its group. */
 import { halfPrepare } from '../protocol/apis/half-prepare.ts'
 import type { Admission } from './admission.ts'
-import type { ProduceMessage } from './arguments.ts'
+import type { RawMessage } from './arguments.ts'
 import type { DelayedMessage } from './delayed-message.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import { DelayedWriter } from './delayed-writer.ts'
@@ -31,7 +31,7 @@ export class TransactionParts {
    * @param transaction   `GROUP/TRANSACTION`
    * @param checkAfterMs  undefined: as its topic says
    */
-  async prepare (message: ProduceMessage, transaction: string, checkAfterMs: number | undefined): Promise<{ id: string }> {
+  async prepare (message: RawMessage, transaction: string, checkAfterMs: number | undefined): Promise<{ id: string }> {
     const headers = checkAfterMs === undefined ? message.headers : { ...message.headers, 'ringmq-check-after-ms': String(checkAfterMs) }
     return await this.#writer.put({ ...message, headers }, { header: 'ringmq-transaction', value: transaction, ownId: undefined })
   }

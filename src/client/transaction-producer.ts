@@ -8,7 +8,10 @@
  * ```
  */
 import { cryptoChance, uuidHex } from '../base/prng.ts'
-import { allowedDuration, type CallOptions, type Duration, durationMs, optionsProblem, type ProduceMessage, unlessAborted } from './arguments.ts'
+import {
+  allowedDuration, type Bytes, type CallOptions, type Duration, durationMs, type HeaderValue, optionsProblem,
+  type ProduceMessage, unlessAborted
+} from './arguments.ts'
 import type { DelayedMessage } from './delayed-message.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { parseMessageId } from './message-id.ts'
@@ -46,6 +49,7 @@ export interface TransactionListener {
   /**
    * Does what the message tells of. If it throws, nobody knows whether it was done, and the group is asked later.
    * @param messageId  of the half message, which is stored
+   * @param message    as it was sent. A program that sends lists as headers declares it with `HeaderValue`
    */
   executeLocalTransaction (transactionId: string, messageId: string, message: ProduceMessage): TransactionState | Promise<TransactionState>
   /**
@@ -120,7 +124,9 @@ export class TransactionProducer {
    *
    * @example const { state } = await producer.sendTransactional({ topic: 'orders', value: 'paid' }, { transactionId: 'order-17' })
    */
-  async sendTransactional (message: ProduceMessage, options: SendOptions = {}): Promise<TransactionResult> {
+  async sendTransactional (
+    message: ProduceMessage<Bytes, Bytes, HeaderValue>, options: SendOptions = {}
+  ): Promise<TransactionResult> {
     const { group, topics, listener } = this.#options
     const { transactionId = uuidHex(cryptoChance), checkAfter, signal } = options
     const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, sendOptionNames)
@@ -137,7 +143,7 @@ export class TransactionProducer {
       // `close` waits for all three steps, and lets the listener use the client meanwhile.
       return await parts.handlers.track(async () => {
         const { id: messageId } = await unlessAborted(signal, async () => await parts.prepare(message, name, checkAfterMs))
-        const state = await listener.executeLocalTransaction(transactionId, messageId, message)
+        const state = await listener.executeLocalTransaction(transactionId, messageId, message as ProduceMessage)
         checkState('executeLocalTransaction', state)
         return { transactionId, messageId, state, offset: state === 'unknown' ? null : await decide(parts, messageId, state) }
       })

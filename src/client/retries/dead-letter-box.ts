@@ -16,7 +16,7 @@ import type { OffsetRange } from '../cluster.ts'
 import { retrying } from '../deadlines.ts'
 import { RingMQError } from '../error.ts'
 import { type ConsumedMessage, messageOf } from '../message-feed.ts'
-import type { MessageToSend } from '../message-to-send.ts'
+import type { RawSend } from '../message-to-send.ts'
 import type { OpenClient } from '../open-client.ts'
 import { isOutage } from '../patience.ts'
 import { endOf, messagesIn, readBatches } from '../topic-reader.ts'
@@ -198,7 +198,7 @@ class Load {
     this.#notes.get(partition)?.interrupt()
   }
 
-  messages (): MessageToSend[] {
+  messages (): RawSend[] {
     const notes = Array.from(this.#notes, ([partition, note]) => ({ topic: this.#names.deadLetters, partition, value: String(note), headers: { [noteHeader]: this.#settlement } }))
     return [...this.#settlement === 'redrive' ? this.#letters.map(letter => redrivenOf(letter, this.#names)) : [], ...notes]
   }

@@ -12,7 +12,7 @@
  *
  * Only what is read from these two topics is believed to have such headers: a copy of a dead letter that somebody sends to `orders` begins anew.
  */
-import type { ProduceMessage } from '../arguments.ts'
+import type { RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../diagnostics.ts'
 import { errorText } from '../error-text.ts'
 import type { ConsumedMessage } from '../message-feed.ts'
@@ -63,7 +63,7 @@ type Headers = ConsumedMessage['headers']
 const without = <T>(headers: Readonly<Record<string, T>>, isLeftOut: (name: string) => boolean): Record<string, T> =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => !isLeftOut(name)))
 /** As a producer takes them: a list for each that is repeated. */
-const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<ProduceMessage['headers']> => ({ ...headers, ...repeatedHeaders })
+const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<RawMessage['headers']> => ({ ...headers, ...repeatedHeaders })
 const isOwn = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
 const textOf = (headers: Headers, name: string): string | undefined => headers[prefix + name]?.toString()
 /** Undefined if there is none: anybody can write to a topic. */
@@ -114,13 +114,13 @@ function dueMsOf ({ message, atMs, isLast = false }: Failure, policy: CheckedPol
 }
 
 /** The size of a message without compression, and a little more for the length of each header. */
-export function bytesOf ({ key, value, headers = {} }: ProduceMessage): number {
+export function bytesOf ({ key, value, headers = {} }: RawMessage): number {
   const fields = Object.entries(headers).flatMap(([name, values]) => [values].flat().flatMap(each => [name, each]))
   return [key, value, ...fields].reduce((sum: number, field) => sum + Buffer.byteLength(field ?? '') + 5, 0)
 }
 
 /** The message for the topic of retries, or after the last attempt for the dead letters. */
-export function messageOf (failure: Failure, policy: CheckedPolicy): ProduceMessage {
+export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage {
   const { message, names: { group, retries, deadLetters }, error, atMs } = failure
   const { topic, partition, offset, timestamp, key, value, attempt, firstFailure } = message
   const dueMs = dueMsOf(failure, policy)
@@ -146,7 +146,7 @@ export function tellOf (failure: Failure, policy: CheckedPolicy): void {
 }
 
 /** A dead letter for the topic of retries, where it is delivered at once and has all its attempts again. */
-export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNames): ProduceMessage {
+export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNames): RawMessage {
   const original = originalOf(letter)
   const { topic, partition, offset, timestamp, key, value } = original
   return { topic: retries, key, value, headers: { ...without(allHeaders(original), isOrder), ...named({ topic, partition, offset, timestamp, group, attempts: 0 }) } }

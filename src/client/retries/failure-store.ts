@@ -3,7 +3,7 @@
  * a failure in between puts messages away twice.
  */
 import { partitionName } from '../finished-offsets.ts'
-import type { MessageToSend } from '../message-to-send.ts'
+import type { RawSend } from '../message-to-send.ts'
 import type { Generation, GroupMember } from '../group-member.ts'
 import { ProducerWriter } from '../producer-writer.ts'
 import type { TopicRouter } from '../topic-router.ts'
@@ -62,7 +62,7 @@ export class FailureStore {
   }
 }
 
-async function sendAll (messages: readonly MessageToSend[], writer: { send: (message: MessageToSend) => Promise<unknown> }): Promise<void> {
+async function sendAll (messages: readonly RawSend[], writer: { send: (message: RawSend) => Promise<unknown> }): Promise<void> {
   const inFlight: Array<Promise<unknown>> = []
   let bytes = 0
   for (const message of messages) {

@@ -6,7 +6,7 @@
  */
 import type { Cluster } from '../cluster.ts'
 import { retrying } from '../deadlines.ts'
-import type { ProduceMessage } from '../arguments.ts'
+import type { RawMessage } from '../arguments.ts'
 import { RingMQError } from '../error.ts'
 import { producerSettings } from '../producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../topic-router.ts'
@@ -38,7 +38,7 @@ export async function openRetryTopics (router: TopicRouter, names: RetryNames): 
 }
 
 /** Raises the size limit of a message's topic, if the message fitted into its original topic only because it was compressed. */
-export async function makeRoomFor (router: TopicRouter, message: ProduceMessage): Promise<void> {
+export async function makeRoomFor (router: TopicRouter, message: RawMessage): Promise<void> {
   const bytes = bytesOf(message) + batchOverheadBytes
   if (bytes <= headerBytes) return
   const { topic: name } = message
