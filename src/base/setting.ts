@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { formatAddress, isHost, isWildcard, parseAddress } from './address.ts'
 import { expandHome, homeWarning } from './home-path.ts'
-import { type DurationUnit, durationWarning, parseDuration, parseSize, type SizeUnit } from './units.ts'
+import { type DurationUnit, durationWarning, parseDuration, parseSize, retentionWarning, type SizeUnit } from './units.ts'
 
 /** A kind of value: how it is checked and, in words, what is allowed. */
 export interface Kind<T> {
@@ -158,7 +158,9 @@ const doubtfulMs = 100
 export function doubtfulValues (settings: Record<string, Setting>, given: ReadonlyMap<string, Given>, values: Readonly<Record<string, unknown>>): string[] {
   return [...given].flatMap(([name, { value, from, typed }]) => {
     const { key, unit, fallback, isPath } = settings[name]!
-    const warning = unit === 'ms' ? durationWarning(value) : isPath === true ? homeWarning(String(value)) : undefined
+    const warning = isPath === true
+      ? homeWarning(String(value))
+      : unit === 'ms' ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined) : undefined
     if (warning !== undefined) return [`${typed ?? `${key} (from ${from})`}: ${warning}`]
     const isDoubtful = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) && values[name] === Number(value) &&
       Number(value) > 0 && Number(value) < doubtfulMs && (parseDuration(fallback) ?? 0) >= secondMs

@@ -6,7 +6,7 @@
  */
 import type { BrokerConfig } from './config.ts'
 import { readValue, type ReadValue, type ValueRange } from './setting-value.ts'
-import { durationWarning, parseDuration, parseSize } from './units.ts'
+import { durationWarning, parseDuration, parseSize, retentionWarning } from './units.ts'
 
 export interface TopicSetting extends ValueRange {
   readonly name: string
@@ -102,12 +102,15 @@ export function readTopicSetting (name: string, text: string): ReadValue {
  * value is returned as it is, for the broker to check.
  */
 export function withoutUnit (name: string, text: string, warn: (warning: string) => void): string {
-  if (!/[a-z]\s*$/i.test(text)) return text
-  if (name.endsWith('.bytes')) return String(parseSize(text) ?? text)
+  const hasUnit = /[a-z]\s*$/i.test(text)
+  if (name.endsWith('.bytes')) return hasUnit ? String(parseSize(text) ?? text) : text
   if (!name.endsWith('.ms') && name !== 'ringmq.delay.max') return text
-  const warning = durationWarning(text)
+  const warning = durationWarning(text) ?? (name === 'retention.ms' ? retentionWarning(text) : undefined)
   if (warning !== undefined) warn(`${name}: ${warning}`)
-  return String(parseDuration(text) ?? text)
+  if (!hasUnit) return text
+  const ms = parseDuration(text)
+  if (ms === undefined) warn(`${name}: ${JSON.stringify(text)} is no duration; the units are ms, s, m, h, d and w`)
+  return String(ms ?? text)
 }
 
 /** Returns a stored value as clients can read it: earlier versions stored numbers in spellings that only `Number` understands. */

@@ -55,6 +55,13 @@ export function durationWarning (value: unknown): string | undefined {
   return `${count}M means minutes, not months; write ${count}m for minutes, or ${days}d for about that many months`
 }
 
+/** Returns a warning for a retention without a unit that is below a second, and so was probably meant in days. */
+export function retentionWarning (value: unknown): string | undefined {
+  const text = String(value).trim()
+  if (!/^[1-9]\d{0,2}$/.test(text)) return undefined
+  return `${text} means milliseconds, so messages are deleted almost at once; for days write ${text}d`
+}
+
 /**
  * Returns bytes, or undefined when `value` is no size. `K`, `M`, `G`, `T` and `Ki`, `Mi` … mean KiB, MiB and so on.
  *

@@ -124,6 +124,7 @@ t.test('empty variables', async t => {
 })
 
 t.test('a home folder that nobody expands is told', async t => {
+  t.match(loadConfig({ file: file('log.retention_ms: 7') }).warnings, [/^log.retention_ms .*: 7 means milliseconds.*write 7d$/])
   t.match(loadConfig({ flags: { logRetentionMs: '6M' } }), { config: { logRetentionMs: 360_000 }, warnings: [/^--log-retention-ms: 6M means minutes/] })
   t.same(loadConfig({ flags: { dataDir: 'data~' } }).warnings, [])
 })

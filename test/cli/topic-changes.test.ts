@@ -30,7 +30,8 @@ t.test('settings of a topic may have units', async t => {
   t.strictSame(JSON.parse((await run('topic', 'describe', '--topic', 'units', '--json')).stdout).settings, {
     'retention.ms': '604800000', 'retention.bytes': '10000000', 'segment.ms': '5400000', 'ringmq.delay.max': '360000', 'segment.bytes': '1048576'
   })
-  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), { code: 7, stderr: /retention.ms is 10MB, allowed/ })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), { code: 7, stderr: /is no duration; the units.*\n.*retention.ms is 10MB, allowed/ })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=30'), { code: 0, stderr: /30 means milliseconds/ })
 })
 
 t.test('produce says how many messages were duplicates', async t => {

@@ -62,27 +62,27 @@ t.test('settings of a topic, with a broker', async t => {
   const own = async (): Promise<unknown> => JSON.parse((await run('describe-topic', '--topic', 'orders', '--json')).stdout).settings
   t.match(await run('create-topic', '--topic', 'orders', '--config=ringmq.delay=true', '--config', 'preallocate=false'), { code: 0, stderr: '' })
   t.same(await own(), { 'ringmq.delay': 'true', preallocate: 'false' })
-  const changed = await run('topic', 'alter', '-topic=orders', '-config', 'retention.ms=5', '--config=ringmq.delay.max=1000', '--config', 'preallocate=')
-  t.same(changed, { code: 0, stdout: 'changed topic orders: retention.ms = 5, ringmq.delay.max = 1000, preallocate has its default again\n', stderr: '' })
-  t.same(await own(), { 'retention.ms': '5', 'ringmq.delay': 'true', 'ringmq.delay.max': '1000' })
+  const changed = await run('topic', 'alter', '-topic=orders', '-config', 'retention.ms=5000', '--config=ringmq.delay.max=1000', '--config', 'preallocate=')
+  t.same(changed, { code: 0, stdout: 'changed topic orders: retention.ms = 5000, ringmq.delay.max = 1000, preallocate has its default again\n', stderr: '' })
+  t.same(await own(), { 'retention.ms': '5000', 'ringmq.delay': 'true', 'ringmq.delay.max': '1000' })
 
   const refused: ReadonlyArray<[args: string[], code: number, stderr: RegExp]> = [
     [['topic', 'alter', '--topic', 'orders', '--config', 'ringmq.delay_max=5'], 7, /unknown topic setting ringmq\.delay_max; did you mean ringmq\.delay\.max\? \(INVALID_CONFIG\)\n$/],
     [['create-topic', '--topic', 'new', '--config', 'retention=5'], 7, /unknown topic setting retention; did you mean retention\.ms\?/],
     [['topic', 'alter', '--topic', 'orders', '--config', 'ringmq.delay=yes'], 7, /ringmq\.delay is yes, allowed: true, false \(INVALID_CONFIG\)\n$/],
-    [['topic', 'alter', '--topic', 'none', '--config', 'retention.ms=5'], 4, /^ringmq: there is no topic none; /],
+    [['topic', 'alter', '--topic', 'none', '--config', 'retention.ms=5000'], 4, /^ringmq: there is no topic none; /],
     [['topic', 'alter', '--topic', 'orders'], 2, /^ringmq: no setting named; use --config NAME=VALUE/],
-    [['topic', 'alter', '--config', 'retention.ms=5'], 2, /^ringmq: no topic named; use --topic NAME/],
-    [['list-topics', '--config', 'retention.ms=5'], 1, /^ringmq: cannot read the configuration retention\.ms=5/]
+    [['topic', 'alter', '--config', 'retention.ms=5000'], 2, /^ringmq: no topic named; use --topic NAME/],
+    [['list-topics', '--config', 'retention.ms=5000'], 1, /^ringmq: cannot read the configuration retention\.ms=5000/]
   ]
   for (const [args, code, stderr] of refused) t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))
-  t.same(await own(), { 'retention.ms': '5', 'ringmq.delay': 'true', 'ringmq.delay.max': '1000' })
+  t.same(await own(), { 'retention.ms': '5000', 'ringmq.delay': 'true', 'ringmq.delay.max': '1000' })
 })
 
 t.test('a file stays a file, whatever its name', async t => {
   const { address } = await openBroker(t, { threads: 1 })
   const cwd = t.testdir({ 'site=a.json': JSON.stringify({ broker_addrs: [address] }) })
-  t.match(await ringmq(['create-topic', '--topic', 'a', '--config', 'site=a.json', '--config', 'retention.ms=5'], { cwd }), { code: 0, stderr: '' })
+  t.match(await ringmq(['create-topic', '--topic', 'a', '--config', 'site=a.json', '--config', 'retention.ms=5000'], { cwd }), { code: 0, stderr: '' })
 })
 
 t.test('internal topics are counted apart', async t => {
