@@ -6,14 +6,20 @@ import type { BrokerInfo, Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionError } from './connection-error.ts'
 import { retrying } from './deadlines.ts'
+import { shown } from './error.ts'
 
 /** Of FindCoordinator. */
 const keyTypes = { group: 0, transaction: 1 } as const
+const keyNames = { group: 'group', transaction: 'transactional id' } as const
 
 /** Finds the coordinator; once, without trying again. */
 export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTypes, key: string): Promise<BrokerInfo> {
   const [found] = (await (await cluster.any()).ask(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] })).coordinators
   if (found === undefined) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
+  if (found.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
+    const reason = found.errorMessage === null ? '' : `: ${found.errorMessage}`
+    throw new BrokerError(found.errorCode, `the ${keyNames[kind]} ${shown(key)} has no coordinator${reason}`)
+  }
   check(found.errorCode, found.errorMessage)
   return { id: found.nodeId, host: found.host, port: found.port }
 }

@@ -1,8 +1,10 @@
 /** The deadlines of requests and calls, before servers that are silent, slow or fine. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { ErrorCode } from '../../src/base/error-code.ts'
 import { Cluster } from '../../src/client/cluster.ts'
 import { Connection } from '../../src/client/connection.ts'
+import { coordinatorOf } from '../../src/client/coordinator.ts'
 import { retryDelayMs, retrying } from '../../src/client/deadlines.ts'
 import { RingMQError } from '../../src/client/error.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
@@ -102,4 +104,13 @@ t.test('delays between retries grow to a second, and differ between clients', as
   const delays = Array.from({ length: 50 }, () => retryDelayMs(20))
   t.ok(delays.every(ms => ms >= 800 && ms <= 1000))
   t.ok(new Set(delays).size > 1)
+})
+
+t.test('the error for a missing coordinator names the group', async t => {
+  const errorCode = ErrorCode.COORDINATOR_NOT_AVAILABLE
+  const found = { key: 'mails', nodeId: -1, host: '', port: -1, errorCode, errorMessage: 'it has no leader' }
+  const cluster = new Cluster({ brokers: [await serveApis(t, () => ({ coordinators: [found] }))], timeoutMs: 60_000 })
+  t.teardown(() => cluster.close())
+  const message = 'the group "mails" has no coordinator: it has no leader'
+  await t.rejects(coordinatorOf(cluster, 'group', 'mails'), { code: 'COORDINATOR_NOT_AVAILABLE', canRetry: true, message })
 })
