@@ -49,6 +49,11 @@ export class FinishedOffsets {
     this.#ranges.set(name, ranges)
   }
 
+  /** Forgets all, so that these messages come again. */
+  clear (): void {
+    this.#ranges.clear()
+  }
+
   /** Returns the offset with the list of what is finished behind it, and forgets what lies before it. */
   listedIn (next: NextOffset): NextOffset {
     const name = partitionName(next)

@@ -35,7 +35,15 @@ export class MessageFeed extends PartitionFetcher {
 
   /** @param finished  are skipped */
   constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions, finished = new FinishedOffsets()) {
-    super(cluster, starts, options)
+    const { onLoss } = options
+    super(cluster, starts, {
+      ...options,
+      onLoss: onLoss && (error => {
+        // A partition that has lost its end, as in a power loss, gives the finished offsets to new messages.
+        finished.clear()
+        onLoss(error)
+      })
+    })
     this.#finished = finished
   }
 

@@ -1,5 +1,6 @@
 /** What a program can tell a running consumer: pause, resume and seek, and how to deserialize. */
 import t from 'tap'
+import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { until } from '../until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from './consumer-kit.ts'
 
@@ -59,6 +60,22 @@ t.test('with manual commits, a failure goes back to the last seek or commit, whi
   await until(() => seen.length >= 7)
   await Promise.all([consumer.close(), running])
   t.same(seen, ['2', '3', '2', '3', '4', '5', '5'])
+})
+
+t.test('no message is skipped as finished in a partition that has lost its end, and uses offsets again', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, numbers(2))
+  const partitions = [{ index: 0, committedOffset: 3, committedMetadata: 'ringmq-done=3:1,2' }]
+  const request = { groupId: group.group, memberId: '', topics: [{ name: 'numbers', partitions }] }
+  await client.admin().getGroupInfo(group.group) // waits for the coordinator
+  await raw.call(offsetCommit, 8, request)
+  t.same(await committedBy(raw), [3])
+  const seen: string[] = []
+  for await (const { value } of client.consumer(group)) {
+    if (seen.push(String(value)) === 2) await put(raw, numbers(5, 2))
+    if (String(value) === '6') break
+  }
+  t.same(seen, numbers(7))
 })
 
 t.test('a pause outlasts a rebalance, and one partition can be resumed alone', async t => {
