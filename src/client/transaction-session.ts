@@ -64,6 +64,11 @@ export interface TransactionSessionOptions {
 
 /** A new cluster raises its feature level a moment after its brokers are ready. One that is being upgraded can take days. */
 const levelWaitMsMax = 10_000
+/**
+ * Coordinators forget an id that is unused for a week, or earlier when they need the room. After a pause this long the
+ * identity is renewed before the work begins, which also finds out whether another producer has taken the id over.
+ */
+const idleMsMax = 10_000
 const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
 const versionFeature = 'transaction.version'
 const requestVersions = {
@@ -94,6 +99,8 @@ export class TransactionSession {
   #identity: TransactionIdentity | undefined
   /** What the last transaction left behind is not known: the next one needs another epoch. */
   #isDoubtful = false
+  /** When the coordinator last confirmed the identity, by the wall clock, which goes on while the machine sleeps. */
+  #confirmedAtMs = 0
   #fenced: RingMQError | undefined
 
   constructor (cluster: Cluster, options: TransactionSessionOptions) {
@@ -109,6 +116,7 @@ export class TransactionSession {
   /** The identity for the next transaction. @throws RingMQError  PRODUCER_FENCED */
   async identity (): Promise<TransactionIdentity> {
     if (this.#fenced !== undefined) throw this.#fenced
+    if (systemClock.wallMs() - this.#confirmedAtMs > idleMsMax) this.#isDoubtful = true
     if (this.#identity === undefined || this.#isDoubtful) await this.#renew()
     return this.#identity!
   }
@@ -121,6 +129,7 @@ export class TransactionSession {
         throw error
       }), () => mayCome)
       this.#isDoubtful = false
+      this.#confirmedAtMs = systemClock.wallMs()
     } catch (error) {
       throw this.#explain(error)
     }
@@ -254,8 +263,13 @@ export class TransactionSession {
       if (isEpochError(error)) await this.#renew().catch(() => {})
     }
     if (!isLost) return failure
-    return this.#fenced ?? new RingMQError('TRANSACTION_ABORTED', `the brokers have aborted the transaction (${(failure as BrokerError).code}); ` +
-      'possible causes: it was open for too long, an operator aborted it, or one of its topics was deleted and made anew', { canRetry: true, cause: failure })
+    const { code } = failure as BrokerError
+    const causes = code === 'INVALID_PRODUCER_ID_MAPPING'
+      ? 'they had forgotten its transactional id, which was unused for too long'
+      : 'possible causes: it was open for too long, an operator aborted it, ' +
+        'or one of its topics was deleted and made anew'
+    const message = `the brokers have aborted the transaction (${code}); ${causes}`
+    return this.#fenced ?? new RingMQError('TRANSACTION_ABORTED', message, { canRetry: true, cause: failure })
   }
 
   /** @param doubts  counts attempts that may have done it although they failed */
@@ -270,6 +284,7 @@ export class TransactionSession {
       check(answer.errorCode)
       return answer
     })
+    this.#confirmedAtMs = systemClock.wallMs()
     if (version === 1) return
     this.#isDoubtful = false
     this.#identity = { producerId: answer.producerId, epoch: answer.producerEpoch, version, sequences: new Map() }
