@@ -1,6 +1,6 @@
 /** What programs give to the calls of a client, and how wrong values are told. */
 import { suggestion } from '../base/nearest.ts'
-import { durationWarning, parseDuration, timeMsMin } from '../base/units.ts'
+import { durationWarning, parseDuration, parseSize, timeMsMin } from '../base/units.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { warnOnce } from './warnings.ts'
 
@@ -36,6 +36,9 @@ export type DurationUnit =
   | 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
   | `${'millisecond' | 'second' | 'sec' | 'minute' | 'min' | 'hour' | 'hr' | 'day' | 'week'}${'' | 's'}`
 
+/** Bytes, or text such as `'1MB'` or `'64KiB'`. */
+export type Size = number | `${number}${string}B`
+
 /** A date, or milliseconds since 1970. */
 export type Moment = Date | number
 
@@ -66,6 +69,12 @@ export function durationMs (duration: Duration): number | undefined {
 }
 
 const wholeMs = (ms: number | undefined): number | undefined => Number.isSafeInteger(ms) ? ms : undefined
+
+/** Returns whole bytes, or undefined if the value is no {@link Size}. */
+export function sizeBytes (size: unknown): number | undefined {
+  const bytes = typeof size === 'string' ? parseSize(size) : size
+  return Number.isSafeInteger(bytes) ? bytes as number : undefined
+}
 
 export const allowedMoment = 'a valid Date, or whole milliseconds since 1970, not seconds'
 

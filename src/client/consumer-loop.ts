@@ -24,7 +24,7 @@ import { findOffsets } from './find-offsets.ts'
 import { MessageFeed, type Portion } from './message-feed.ts'
 import type { PartitionControl } from './partition-control.ts'
 import { fetchAnswerMs, type PartitionStart } from './partition-fetcher.ts'
-import { FinalFailure, outlastOutage, Patience, type PatienceOptions } from './patience.ts'
+import { failureAtStop, FinalFailure, outlastOutage, Patience, type PatienceOptions } from './patience.ts'
 import type { RunSignals } from './runs.ts'
 import { untilAborted } from './timers.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
@@ -143,7 +143,7 @@ export class ConsumerLoop {
           offsets.rewind()
           if (isGenerationError(error)) this.#member.lose(error)
           else if (!until.aborted) await this.#patience.after(error, until)
-          else if (error !== until.reason) this.#patience.excuse(error)
+          else if (error !== until.reason) this.#patience.excuse(stop.aborted ? failureAtStop(error) : error)
         }
       }
     } finally {

@@ -7,6 +7,7 @@ import type { DeserializerOptions } from './deserializers.ts'
 import { invalidArgument } from './error.ts'
 import type { Isolation } from './isolation.ts'
 import { PartitionControl } from './partition-control.ts'
+import { UncommittedError } from './patience.ts'
 import { portedOptions, portedToGroup } from './ported-options.ts'
 import type { TransactionIdOptions } from './producer-options.ts'
 
@@ -79,7 +80,10 @@ export function loopOptions (given: GroupOptions<unknown, unknown>, moreNames: r
   const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])
   if (problem !== undefined) throw problem
   const { group, topics, start = 'earliest', maxMessages = usualMessagesMax, retries = usualRetries, sessionTimeout = usualSessionMs, onAssigned, onRevoked } = options
-  const warn = (error: unknown): void => process.emitWarning(`group ${group} goes on after a failure: ${String(error)}`, 'RingMQWarning')
+  const warn = (error: unknown): void => {
+    const text = error instanceof UncommittedError ? `: ${error.message}` : ` goes on after a failure: ${String(error)}`
+    process.emitWarning(`group ${group}${text}`, 'RingMQWarning')
+  }
   const { onError = warn, rebalanceTimeout = rebalanceMs } = options
   if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
   if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")

@@ -1,11 +1,12 @@
 /** Turns the keys and values of messages into a program's own types. */
+import { types } from 'node:util'
 import { optionsProblem } from './arguments.ts'
-import { invalidArgument } from './error.ts'
+import { invalidArgument, RingMQError } from './error.ts'
 import type { ConsumedMessage } from './message-feed.ts'
 
 /**
- * Functions that turn the bytes of keys and values into anything else. They are not called for null. What they throw
- * counts as a failure of the work for this message.
+ * Functions that turn the bytes of keys and values into anything else. They are synchronous, and not called for null.
+ * What they throw is the `cause` of a `DESERIALIZER_FAILED`, which counts as a failure of the work for this message.
  *
  * @example const deserializers = { key: String, value: (bytes: Buffer) => JSON.parse(String(bytes)) as Order }
  */
@@ -37,6 +38,9 @@ export class Deserializer<Key, Value> {
     }
     const problem = optionsProblem(deserializers, names)
     if (problem !== undefined) throw problem
+    if (names.some(name => types.isAsyncFunction(deserializers[name]))) {
+      throw new RingMQError('INVALID_ARGUMENT', 'deserializers cannot be async: do what has to wait in the handler')
+    }
     const { key = asItIs, value = asItIs } = deserializers
     this.#isNeeded = key !== asItIs || value !== asItIs
     this.#key = key
@@ -45,11 +49,21 @@ export class Deserializer<Key, Value> {
 
   one<M extends ConsumedMessage> (message: M): Omit<M, 'key' | 'value'> & ConsumedMessage<Key, Value> {
     if (!this.#isNeeded) return message as never
-    const { key, value } = message
-    return { ...message, key: key === null ? null : this.#key(key) as Key, value: value === null ? null : this.#value(value) as Value }
+    const key = deserialized(message, 'key', this.#key) as Key | null
+    return { ...message, key, value: deserialized(message, 'value', this.#value) as Value | null }
   }
 
   all (messages: readonly ConsumedMessage[]): ReadonlyArray<ConsumedMessage<Key, Value>> {
     return this.#isNeeded ? messages.map(message => this.one(message)) : messages as never
+  }
+}
+
+function deserialized (message: ConsumedMessage, name: 'key' | 'value', convert: (bytes: Buffer) => unknown): unknown {
+  const bytes = message[name]
+  try {
+    return bytes === null ? null : convert(bytes)
+  } catch (cause) {
+    const place = `the ${name} at offset ${message.offset} in partition ${message.partition} of ${message.topic}`
+    throw new RingMQError('DESERIALIZER_FAILED', `${place} cannot be deserialized: ${String(cause)}`, { cause })
   }
 }

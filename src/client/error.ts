@@ -8,6 +8,7 @@ import { withoutSecrets } from '../base/secrets.ts'
 export type RingMQErrorCode =
   | 'INVALID_ARGUMENT' | 'CLOSED' | 'TIMEOUT' | 'ENDED' | 'GARBLED' | 'TOO_MANY_WAITING' | 'OUTCOME_UNKNOWN'
   | 'NOT_ASSIGNED' | 'TRANSACTION_ABORTED' | 'TRANSACTION_TIMEOUT' | 'TRANSACTION_ENDED' | 'DECIDED_OTHERWISE'
+  | 'DESERIALIZER_FAILED'
   | 'NOT_STARTED' | 'NOT_FOUND' | 'NOT_RESERVED' | 'TOO_MANY_ATTEMPTS' | 'QUEUE_FULL' | 'UNAVAILABLE' | 'STORAGE_FAILED'
   | 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'ENOTFOUND' | 'EPIPE' | 'ETIMEDOUT'
   | Exclude<ErrorName, 'NONE'>
@@ -28,6 +29,7 @@ export type RingMQErrorCode =
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
  * | `OUTCOME_UNKNOWN` | there was no answer: the message may be stored or not, the transaction committed or not |
  * | `NOT_ASSIGNED` | the partition does not belong to this consumer now |
+ * | `DESERIALIZER_FAILED` | a deserializer has thrown the `cause`; the message names topic, partition and offset |
  * | `PRODUCER_FENCED` | another producer with the same transactional id has started since |
  * | `TRANSACTION_ABORTED` | the brokers aborted the transaction, for example as it was open for too long |
  * | `TRANSACTION_TIMEOUT` | the work took longer than the `timeout` of its transaction |

@@ -4,6 +4,8 @@ import type { Assignment, ConsumerLoopOptions } from './consumer-loop.ts'
 import { requireWhole } from './consumer-options.ts'
 import { type CloseOptions, Runs, type RunOptions, type RunSignals } from './runs.ts'
 import { invalidArgument, RingMQError } from './error.ts'
+import type { Place } from './find-offsets.ts'
+import type { Isolation } from './isolation.ts'
 import type { OpenClient } from './open-client.ts'
 import { type ReadFrom, startOf } from './reader.ts'
 
@@ -62,18 +64,25 @@ export abstract class GroupConsumer {
    * new offset is committed then. Handlers and `onAssigned` may await this.
    *
    * @param to  the offset of the next message, or a place as for readers
-   * @throws RingMQError  NOT_ASSIGNED: the partition does not belong to this consumer now
+   * @throws RingMQError  NOT_ASSIGNED: the partition does not belong to this consumer now.
+   *                      OFFSET_OUT_OF_RANGE: the offset is beyond the end of the partition
    *
    * @example await consumer.seek('orders', 0, { time: new Date('2026-12-01') })
    */
   async seek (topic: string, partition: number, to: number | ReadFrom): Promise<void> {
-    let offset = startOf(typeof to === 'number' ? { offset: to } : to)
+    const start = startOf(typeof to === 'number' ? { offset: to } : to)
     this.assignmentOf(topic, partition)
-    if (typeof offset !== 'number') {
-      const [{ router }, { findOffsets }] = await Promise.all([this.#load(), import('./find-offsets.ts')])
-      offset = (await findOffsets(router.cluster, topic, [partition], offset, this.options.isolation)).get(partition)!
-      this.assignmentOf(topic, partition)
+    const [{ router }, { findOffsets }] = await Promise.all([this.#load(), import('./find-offsets.ts')])
+    const find = async (place: Place, isolation: Isolation): Promise<number> =>
+      (await findOffsets(router.cluster, topic, [partition], place, isolation)).get(partition)!
+    const offset = typeof start === 'number' ? start : await find(start, this.options.isolation)
+    // A fetch beyond the end would start again at the first message.
+    const end = typeof start === 'number' ? await find('latest', 'read-uncommitted') : offset
+    if (offset > end) {
+      const message = `partition ${partition} of ${topic} ends at ${end}, before ${offset}`
+      throw new RingMQError('OFFSET_OUT_OF_RANGE', message)
     }
+    this.assignmentOf(topic, partition)
     this.options.control.seek({ topic, partition, offset })
   }
 

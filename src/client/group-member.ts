@@ -159,6 +159,10 @@ export class GroupMember {
       groupId, sessionTimeoutMs, rebalanceTimeoutMs, memberId: this.#memberId, groupInstanceId, protocolType: protocol.type, protocols: [{ name: protocol.assignor, metadata: subscriptionBytes(topics) }]
     })
     if (joined.memberId !== '') this.#memberId = joined.memberId
+    if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT) {
+      const allowed = "by default they allow '6s' to '30m', and a bare number means milliseconds"
+      throw new BrokerError(joined.errorCode, `sessionTimeout: the brokers refuse ${sessionTimeoutMs} ms; ${allowed}`)
+    }
     check(joined.errorCode)
     const isLeader = joined.leader === joined.memberId
     const { assignments, watched } = isLeader ? await this.#divide(joined.members) : { assignments: [], watched: undefined }

@@ -21,7 +21,9 @@ export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from 
 export type { PortionContext, PortionWorker } from './portion-work.ts'
 export type { ConsumedMessage } from './message-feed.ts'
 export type { DelayedMessage, DelayedStats, MessageName, OwnName } from './delayed-message.ts'
-export type { Bytes, CallOptions, Duration, DurationUnit, HeaderValue, Moment, ProduceMessage } from './arguments.ts'
+export type {
+  Bytes, CallOptions, Duration, DurationUnit, HeaderValue, Moment, ProduceMessage, Size
+} from './arguments.ts'
 export type { DelayedProducer, DelayedStatsOptions, DelayLevel, DelayOptions, ListOptions } from './delayed-producer.ts'
 export type { CommitEvent, ConnectionEvent, FailureEvent, ProcessEvent, RequestRetryEvent, SendEvent } from './diagnostics.ts'
 export { SendBatchError } from './message-to-send.ts'

@@ -93,3 +93,9 @@ export function namedTimestamp (message: RawMessage, partitioner: Partitioner): 
 /** The error for a message that names a partition which its topic does not have. */
 export const noSuchPartition = ({ topic, partition }: RawMessage, count: number): RingMQError =>
   invalidArgument('partition', partition, `0 to ${count - 1} in topic ${topic}`)
+
+/** Warns of options after the message. A number is tolerated, because `map` and `forEach` pass an index there. */
+export function warnOfSendOptions (extra: unknown): void {
+  if (typeof extra !== 'string' && (typeof extra !== 'object' || extra === null)) return
+  warnOnce("calls that send ignore options after the message: write { topic, value, delay: '1h' }")
+}

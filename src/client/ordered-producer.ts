@@ -5,7 +5,9 @@
 import { type Bytes, type HeaderValue, optionsProblem } from './arguments.ts'
 import { invalidArgument } from './error.ts'
 import type { LazyParts } from './lazy-parts.ts'
-import { type MessageToSend, messageToSendProblem, type RawSend, sendFields, type SentMessage } from './message-to-send.ts'
+import {
+  type MessageToSend, messageToSendProblem, type RawSend, sendFields, type SentMessage, warnOfSendOptions
+} from './message-to-send.ts'
 import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
 import type { ProducerOptions } from './producer-options.ts'
 import { type AnySerializers, checkSerializers, serialized } from './serializers.ts'
@@ -64,6 +66,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   async sendOrderedMessages (
     topic: string, messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
   ): Promise<SentMessage[]> {
+    warnOfSendOptions(arguments[2])
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
     return await this.#send(messages.map(message => this.#grouped(topic, message.messageGroup, message)))
   }
@@ -79,6 +82,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   async sendMessageGroupBatch (
     topic: string, messageGroup: string, messages: ReadonlyArray<MessageContent<Key, Value>>
   ): Promise<SentMessage[]> {
+    warnOfSendOptions(arguments[3])
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ value: 'paid' }]")
     return await this.#send(messages.map(content => this.#grouped(topic, messageGroup, content)))
   }
@@ -91,6 +95,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   async sendSingleOrderedMessage (
     topic: string, messageGroup: string, key: Key | null | undefined, value: Value | null
   ): Promise<SentMessage> {
+    warnOfSendOptions(arguments[4])
     return await this.#sendOne(this.#grouped(topic, messageGroup, { key, value }))
   }
 
@@ -103,6 +108,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     readonly orderKey: string
     readonly message: Omit<MessageToSend<Key, Value, HeaderValue>, 'partition'>
   }): Promise<SentMessage> {
+    warnOfSendOptions(arguments[1])
     return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))
   }
 

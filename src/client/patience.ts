@@ -34,6 +34,20 @@ export class PassingFailure {
   }
 }
 
+/** The brokers were out of reach for the last commit of a consumer that stops. */
+export class UncommittedError extends RingMQError {
+  constructor (cause: RingMQError) {
+    const message = `its finished work was not committed, and those messages will come again (${cause.message})`
+    super(cause.code, `the consumer has stopped, but ${message}`, { canRetry: cause.canRetry, cause })
+  }
+}
+
+/** Explains a failure that has ended the last reading of a consumer. */
+export function failureAtStop (error: unknown): unknown {
+  if (!(error instanceof RingMQError) || error.code === 'OUTCOME_UNKNOWN') return error
+  return error.code === 'CLOSED' || isOutage(error) ? new UncommittedError(error) : error
+}
+
 export class Patience {
   readonly #options: PatienceOptions
   /** Those that count as attempts. */

@@ -1,6 +1,8 @@
 /** What programs can say about a producer, and what it comes to. */
 import type { Codec } from '../record/compression.ts'
-import { allowedDuration, type Bytes, type Duration, durationMs, optionsProblem } from './arguments.ts'
+import {
+  allowedDuration, type Bytes, type Duration, durationMs, optionsProblem, type Size, sizeBytes
+} from './arguments.ts'
 import { invalidArgument } from './error.ts'
 import type { SerializerOptions } from './serializers.ts'
 
@@ -41,11 +43,11 @@ export interface ProducerOptions<Key = Bytes, Value = Bytes> extends Transaction
   /** Longest time for which a message waits for others to travel with; 0 by default. What is sent at once travels together without it. */
   readonly linger?: Duration | undefined
   /** Bytes at which a batch is full, 1,000,000 by default. The topic's `max.message.bytes` bounds it as well. */
-  readonly batchBytes?: number | undefined
+  readonly batchBytes?: Size | undefined
   /** How batches are compressed; `none` by default. */
   readonly compression?: Compression | undefined
   /** Smaller batches are not compressed; 1,024 bytes by default. */
-  readonly compressionThreshold?: number | undefined
+  readonly compressionThreshold?: Size | undefined
 }
 
 /** How messages become batches. */
@@ -113,8 +115,8 @@ function chosen<Name extends keyof typeof choices> (name: Name, value: typeof ch
   return value
 }
 
-function bytes (name: string, value: number | undefined, usual: number, min: number): number {
-  if (value === undefined) return usual
-  if (!Number.isSafeInteger(value) || value < min || value > batchBytesMax) throw invalidArgument(name, value, `whole bytes from ${min} to ${batchBytesMax}`)
-  return value
+function bytes (name: string, value: Size | undefined, usual: number, min: number): number {
+  const size = value === undefined ? usual : sizeBytes(value)
+  if (size !== undefined && size >= min && size <= batchBytesMax) return size
+  throw invalidArgument(name, value, `whole bytes from ${min} to ${batchBytesMax}, or a text such as '1MB'`)
 }

@@ -2,7 +2,9 @@
 import { type Bytes, type CallOptions, type HeaderValue, optionsProblem } from './arguments.ts'
 import { invalidArgument } from './error.ts'
 import type { LazyParts } from './lazy-parts.ts'
-import { type MessageToSend, messageToSendProblem, type RawSend, type SentMessage } from './message-to-send.ts'
+import {
+  type MessageToSend, messageToSendProblem, type RawSend, type SentMessage, warnOfSendOptions
+} from './message-to-send.ts'
 import type { Handlers } from './open-client.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 import type { ProducerSettings } from './producer-options.ts'
@@ -83,6 +85,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
   send (message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage> {
+    if (arguments.length > 1) warnOfSendOptions(arguments[1])
     let checked: RawSend
     try {
       checked = this.#checked(message)
@@ -107,6 +110,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * @example await producer.sendBatch(lines.map(value => ({ topic: 'lines', value })))
    */
   async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value, HeaderValue>>): Promise<SentMessage[]> {
+    warnOfSendOptions(arguments[1])
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
     const serializers = this.#serializers
     const checked = serializers === undefined
@@ -148,7 +152,10 @@ export class Producer<Key = Bytes, Value = Bytes> {
     if (problem !== undefined) throw problem
     const typed = (open: OpenTransaction): Transaction<Key, Value> => ({
       signal: open.signal,
-      send: message => open.send(message, this.#serializers),
+      send: (message, extra?: unknown) => {
+        warnOfSendOptions(extra)
+        return open.send(message, this.#serializers)
+      },
       sendOffsets: (group, offsets) => open.sendOffsets(group, offsets)
     })
     return await this.#parts.use(({ transactions, handlers }) =>

@@ -54,8 +54,8 @@ const usualFetchBytes = 2 ** 20
 /**
  * Reads a topic without a group. The program says where to begin, as nobody remembers what was read.
  *
- * Loops wait out an outage of any length. Every other failure is a `RingMQError`, but what a deserializer throws. After
- * a `RingMQError` the next call goes on at the same place.
+ * Loops wait out an outage of any length. Every other failure is a `RingMQError`. After one, other than
+ * `DESERIALIZER_FAILED`, the next call goes on at the same place.
  */
 export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<ConsumedMessage<Key, Value>> {
   readonly #options: TopicReadingOptions

@@ -7,10 +7,12 @@
  * ```
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { parseDuration } from '../base/units.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
 import { invalidArgument, RingMQError } from './error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
 import { sleep, startTimer, untilAborted } from './timers.ts'
+import { warnOnce } from './warnings.ts'
 
 /** Options of `close`. */
 export interface CloseOptions {
@@ -180,6 +182,8 @@ async function endsWithin (work: Promise<void>, ms: number): Promise<boolean> {
 
 /** `close` may be a listener itself, and then gets the name of a signal or an event in place of options. */
 function timeoutOf (options: CloseOptions | undefined): number {
+  // 0 is left out, because it is the usual argument of a listener for `beforeExit`.
+  if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")
   if (options?.constructor !== Object) return Infinity
   const problem = optionsProblem(options, ['timeout'])
   if (problem !== undefined) throw problem

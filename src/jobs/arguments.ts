@@ -1,6 +1,7 @@
 /** What programs give to the calls of a queue, and what is allowed. Each function throws a RingMQError, `INVALID_ARGUMENT`. */
-import { allowedDuration, type Duration, durationMs, optionsProblem } from '../client/arguments.ts'
+import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
 import { invalidArgument } from '../client/error.ts'
+import { warnOnce } from '../client/warnings.ts'
 import type { NewJob } from './storage.ts'
 
 /** Options of a job that is put. */
@@ -35,6 +36,9 @@ export function newJob ({ topic, body, priority, delay, ttr, uniqueId }: JobToPu
   if (typeof body !== 'string' && !(body instanceof Uint8Array)) throw invalidArgument('body', body, 'text or a Uint8Array; JSON.stringify makes text of an object')
   const bytes = typeof body === 'string' ? Buffer.from(body) : Buffer.from(body.buffer, body.byteOffset, body.byteLength)
   if (bytes.length > bodyBytesMax) throw invalidArgument('body', `${bytes.length} bytes`, `at most ${bodyBytesMax} bytes`)
+  if (typeof ttr === 'number' && ttr >= 1 && ttr < 1000) {
+    warnOnce(`ttr: ${ttr} means milliseconds; write '${ttr}s' for seconds, or '${ttr}ms' if that is meant`, 'bare ttr')
+  }
   return {
     topic: checkedTopic(topic),
     body: bytes,
@@ -83,8 +87,9 @@ export function checkedCount (name: string, count: unknown, max: number): number
 }
 
 export function checkedBytes (bytesMax: unknown): number {
-  if (Number.isSafeInteger(bytesMax) && (bytesMax as number) > 0) return bytesMax as number
-  throw invalidArgument('bytesMax', bytesMax, 'a number of bytes above 0')
+  const bytes = sizeBytes(bytesMax)
+  if (bytes !== undefined && bytes > 0) return bytes
+  throw invalidArgument('bytesMax', bytesMax, "a number of bytes above 0, or a text such as '1GB'")
 }
 
 /** A misspelt option would have no effect. */

@@ -5,7 +5,7 @@ import { nodeProblem } from '../base/node-version.ts'
 
 export { RingMQError } from '../client/error.ts'
 export type { RingMQErrorCode } from '../client/error.ts'
-export type { Duration } from '../client/arguments.ts'
+export type { Duration, Size } from '../client/arguments.ts'
 export { BrokerStorage } from './broker-storage.ts'
 export type { BrokerStorageOptions } from './broker-storage.ts'
 export type { JobToPut, PutOptions } from './arguments.ts'

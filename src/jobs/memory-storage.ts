@@ -1,5 +1,6 @@
 /** Jobs in this process's memory: the quickest storage, for one process. They end with it. */
 import { type Clock, systemClock } from '../base/clock.ts'
+import type { Size } from '../client/arguments.ts'
 import { RingMQError } from '../client/error.ts'
 import { checkedBytes, checkOptions } from './arguments.ts'
 import { Heap, isBefore } from '../base/heap.ts'
@@ -11,7 +12,7 @@ import {
 /** Options of `new MemoryStorage()`. */
 export interface MemoryStorageOptions {
   /** Bodies and what the jobs themselves take; 256 MiB by default. More jobs are refused with `QUEUE_FULL`. */
-  readonly bytesMax?: number | undefined
+  readonly bytesMax?: Size | undefined
   /** For tests that move the time; the machine's clock by default. */
   readonly clock?: Clock | undefined
 }

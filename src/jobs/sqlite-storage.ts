@@ -9,7 +9,7 @@ import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { expandHome, homeWarning } from '../base/home-path.ts'
 import { cryptoChance } from '../base/prng.ts'
-import type { Duration } from '../client/arguments.ts'
+import type { Duration, Size } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/error.ts'
 import { sleep } from '../client/timers.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from './arguments.ts'
@@ -26,7 +26,7 @@ export interface SQLiteStorageOptions {
   /** `always`, the default: what was acknowledged survives a power loss. `os`: it survives a crash of the process, and calls are quicker. */
   readonly flush?: 'always' | 'os' | undefined
   /** How much of the file jobs may take; 16 GiB by default. More jobs are refused with `QUEUE_FULL`, while all other calls go on. */
-  readonly bytesMax?: number | undefined
+  readonly bytesMax?: Size | undefined
   /** How long a call waits while another process writes, before it fails with `UNAVAILABLE`; `'10s'` by default. */
   readonly timeout?: Duration | undefined
   /** For tests that move the time; the machine's clock by default. */

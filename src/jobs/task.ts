@@ -250,7 +250,8 @@ export class Task<T> {
       await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
       return { to: 'deleted' }
     } catch (error) {
-      this.#tell(error, job)
+      if (reservation.isCut && this.#onError === print) printCut(job)
+      else this.#tell(error, job)
       if (reservation.isCut) return givenBack
       const failures = stored.attempts - (stored.crashes ?? 0)
       if (failures <= this.#retries) return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoChance) }
@@ -288,4 +289,8 @@ const json: Serializer<unknown> = {
 
 function print (error: unknown, job: Job | undefined): void {
   console.error(job === undefined ? 'jobs:' : `job ${job.id} of ${job.topic}, attempt ${job.attempts}:`, error)
+}
+
+function printCut ({ id, topic }: Job): void {
+  console.error(`job ${id} of ${topic} was interrupted by the timeout of a stop, and will run again`)
 }

@@ -130,11 +130,29 @@ t.test('a message that cannot be deserialized has failed', async t => {
   const { client, raw } = await openNumbers(t)
   await put(raw, ['1', '{'])
   const options = { ...group, deserializers: { value: (bytes: Buffer): unknown => JSON.parse(String(bytes)) } }
-  await t.rejects(Array.fromAsync(client.consumer(options)), SyntaxError)
+  const message = /^the value at offset 1 in partition 0 of numbers cannot be deserialized: SyntaxError/
+  const failure = { code: 'DESERIALIZER_FAILED', message, cause: { name: 'SyntaxError' } }
+  t.throws(() => client.consumer({ ...group, deserializers: { value: async () => 1 } }), /cannot be async/)
+  await t.rejects(Array.fromAsync(client.consumer(options)), failure)
   t.same(await committedBy(raw), [1])
-  await t.rejects(client.consumer({ ...options, retries: 0 }).poll('1m'), SyntaxError)
+  await t.rejects(client.consumer({ ...options, retries: 0 }).poll('1m'), failure)
   const running = client.retryingConsumer({ ...options, retry: { maxRetries: 0 } }).run(() => {})
   await until(async () => (await committedBy(raw))[0] === 2)
   t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), [{ value: Buffer.from('{'), error: /SyntaxError/ }])
   await Promise.all([client.close(), running])
+})
+
+t.test('a seek beyond the end is refused, and one to the end is not', async t => {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, numbers(5))
+  const seen: string[] = []
+  const consumer = client.consumer(group)
+  const running = consumer.forEach(({ value }) => { seen.push(String(value)) })
+  await until(() => seen.length === 5)
+  await t.rejects(consumer.seek('numbers', 0, 6), { code: 'OFFSET_OUT_OF_RANGE', message: /ends at 5, before 6/ })
+  await consumer.seek('numbers', 0, 5)
+  await put(raw, ['5'])
+  await until(() => seen.includes('5'))
+  await Promise.all([consumer.close(), running])
+  t.same(seen, numbers(6))
 })

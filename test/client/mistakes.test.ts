@@ -1,0 +1,95 @@
+/** Plausible mistakes in calls, and endings that are no failures: what the program is told about them. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { producerSettings } from '../../src/client/producer-options.ts'
+import { RingMQ } from '../../src/index.ts'
+import { JobQueue, MemoryStorage, Task } from '../../src/jobs/index.ts'
+import { until } from '../until.ts'
+import { group, openNumbers } from './consumer-kit.ts'
+import { openProxiedBroker } from './outage-kit.ts'
+
+t.setTimeout(600_000)
+
+const message = { topic: 'numbers', value: '1' }
+
+function warningsOf (t: Test): string[] {
+  const warnings: string[] = []
+  t.capture(process, 'emitWarning', (text: string) => { warnings.push(text) })
+  return warnings
+}
+
+t.test('close warns once of a bare duration, but not of what a listener gets', async t => {
+  const { client } = await openNumbers(t)
+  const warnings = warningsOf(t)
+  for (const argument of ['SIGTERM', 0, new Event('abort')]) await client.consumer(group).close(argument as never)
+  t.same(warnings, [])
+  await client.consumer(group).close('2s' as never)
+  t.match(warnings, [/close\(\{ timeout/])
+  await client.close(2000 as never)
+  t.equal(warnings.length, 1)
+})
+
+t.test('send warns once of options after the message, but not of an index', async t => {
+  const { client } = await openNumbers(t)
+  const warnings = warningsOf(t)
+  const producer = client.producer()
+  await Promise.all([message, message].map(producer.send, producer))
+  t.same(warnings, [])
+  await Reflect.apply(producer.send, producer, [message, { delay: '1h' }])
+  t.match(warnings, [/ignore options after the message/])
+  await Reflect.apply(producer.sendBatch, producer, [[message], { delay: '1h' }])
+  t.equal(warnings.length, 1)
+})
+
+t.test('a TTR that was probably meant in seconds gets one warning', async t => {
+  await using queue = await new JobQueue().start()
+  const warnings = warningsOf(t)
+  for (const ttr of ['30ms', 1000] as const) await queue.put('a', 'x', { ttr })
+  t.same(warnings, [])
+  for (const ttr of [30, 60]) await queue.put('a', 'x', { ttr })
+  t.same(warnings, ["ttr: 30 means milliseconds; write '30s' for seconds, or '30ms' if that is meant"])
+})
+
+t.test('a session timeout that the brokers refuse is named with the usual range', async t => {
+  const { client } = await openNumbers(t)
+  const running = client.consumer({ ...group, sessionTimeout: 30, retries: 0 }).forEach(() => {})
+  await t.rejects(running, { code: 'INVALID_SESSION_TIMEOUT', message: /refuse 30 ms.*'6s' to '30m'/ })
+})
+
+t.test('sizes can be text', async t => {
+  const settings = producerSettings({ batchBytes: '2MB', compressionThreshold: '2KiB' })
+  t.match(settings, { batchBytes: 2_000_000, compressionThreshold: 2048 })
+  t.throws(() => producerSettings({ batchBytes: '2GB' }), { code: 'INVALID_ARGUMENT' })
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ bytesMax: '1KB' }) }).start()
+  await t.rejects(queue.put('a', 'x'.repeat(2000)), { code: 'QUEUE_FULL', message: /1000 bytes/ })
+})
+
+t.test('a handler that the timeout of a stop interrupts is not printed as a failure', async t => {
+  await using queue = await new JobQueue().start()
+  const printed = t.capture(console, 'error', () => {})
+  const { promise: begun, resolve: begin } = Promise.withResolvers<void>()
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    handler: async (_, { signal }) => await Promise.all([sleep(600_000, undefined, { signal }), begin()])
+  })
+  task.start()
+  const id = await task.put()
+  await begun
+  await task.stop({ timeout: 0 })
+  t.same(printed.args(), [[`job ${id} of a was interrupted by the timeout of a stop, and will run again`]])
+})
+
+for (const kind of ['consumer', 'retryingConsumer'] as const) {
+  t.test(`a ${kind} that stops during an outage says that its work will come again`, async t => {
+    const { proxy } = await openProxiedBroker(t)
+    const client = new RingMQ({ brokers: [proxy.address] })
+    await client.producer().send(message)
+    const warnings = warningsOf(t)
+    const { promise: handled, resolve: handle } = Promise.withResolvers<void>()
+    const running = client[kind]({ ...group, onError: undefined }).run(() => handle(proxy.goAway()))
+    await handled
+    await Promise.all([client.close({ timeout: 50 }), running])
+    await until(() => warnings.length > 0)
+    t.match(warnings, [/^group readers: the consumer has stopped, but its finished work was not committed/])
+  })
+}
