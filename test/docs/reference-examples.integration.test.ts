@@ -11,6 +11,7 @@ process.chdir(root)
 
 /** What an example calls an object of its type, where that is not the type's name in small letters. */
 const shortNames: Readonly<Record<string, string>> = {
+  GroupConsumer: 'consumer',
   OrderedProducer: 'producer',
   DelayedProducer: 'delayed',
   TransactionProducer: 'producer',
@@ -25,6 +26,7 @@ const surroundings = `
 import { type Broker, type ConsumedMessage, RingMQ, startBroker, type TransactionListener } from '${root}/src/index.ts'
 import { type Job, JobQueue, Task } from '${root}/src/jobs/index.ts'
 declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, queue: JobQueue
+interface Order { item: string }
 declare function store (...values: unknown[]): Promise<void>
 declare function sendMail (value: unknown): Promise<void>
 declare function send (to: string, signal: AbortSignal): Promise<void>
@@ -69,6 +71,7 @@ t.test('the examples about tracing compile', async t => {
   t.ok(examples.length >= 3)
   const around = `
 declare const consumer: import('ringmq').Consumer, histogram: { observe (labels: object, value: number): void }
+interface Order { item: string }
 declare function store (value: unknown): Promise<void>
 declare function alarm (text: string): void
 `
