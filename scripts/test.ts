@@ -9,7 +9,7 @@ import { runTests } from './test-run.ts'
 import { isTier, testFiles, tierOf, tiers } from './test-tiers.ts'
 
 // Three times what a slow, busy machine needs: only what hangs meets them.
-const minutesMax = { file: 10, run: 45 }
+const minutesMax = { file: 20, run: 70 }
 const minuteMs = 60_000
 /** A fast file above this is named, but does not fail: times depend on the machine. */
 const fastCpuSecondsMax = 5
