@@ -1,5 +1,7 @@
 /** What all consumers of groups have in common: their lifecycle, their partitions, and control over those. */
+import { ErrorCode } from '../base/error-code.ts'
 import type { AssignedTopic } from './assignment.ts'
+import { BrokerError } from './broker-error.ts'
 import type { Assignment, ConsumerLoopOptions } from './consumer-loop.ts'
 import { requireWhole } from './consumer-options.ts'
 import { type CloseOptions, Runs, type RunOptions, type RunSignals } from './runs.ts'
@@ -80,7 +82,7 @@ export abstract class GroupConsumer {
     const end = typeof start === 'number' ? await find('latest', 'read-uncommitted') : offset
     if (offset > end) {
       const message = `partition ${partition} of ${topic} ends at ${end}, before ${offset}`
-      throw new RingMQError('OFFSET_OUT_OF_RANGE', message)
+      throw new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, message)
     }
     this.assignmentOf(topic, partition)
     this.options.control.seek({ topic, partition, offset })
