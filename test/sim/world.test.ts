@@ -104,3 +104,10 @@ t.test('a clock that is put back twice in a row still tells what it showed first
   world.run(world.nowMs + 30_000)
   t.equal(clock.putBackFromMs, -Infinity, 'after a while nothing of that time is on its way any more')
 })
+
+t.test('time does not go back to an end that has passed', async t => {
+  const world = new World(1)
+  world.run(2000)
+  world.run(1000)
+  t.equal(world.nowMs, 2000)
+})

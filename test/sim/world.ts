@@ -119,7 +119,7 @@ export class World {
       this.#check()
       if (until()) return
     }
-    this.now = end
+    this.now = Math.max(this.now, end)
   }
 
   #step (event: Planned): void {
