@@ -16,6 +16,8 @@ export class DiskFaults {
   syncFails = 0
   /** Chance that an operation that is none of the above fails. */
   othersFail = 0
+  /** When the last operation ends that a fault has delayed, which can be seconds after the fault. */
+  delayedUntilMs = -Infinity
 
   /** @param diskMs  what an operation takes, about; a sync several times as long */
   constructor (world: World, broker: number, diskMs: number) {
@@ -29,7 +31,9 @@ export class DiskFaults {
     const ms = this.#diskMs * (operation === 'sync' || operation === 'sync-folder' ? 5 : 1)
     const stallMs = operation === 'sync' ? this.stallMs : 0
     if (stallMs > 0) this.#world.note('disk-stalled', this.#broker, () => path)
-    return ms * (0.5 + this.#chance.next()) * this.slowness + stallMs
+    const delayMs = ms * (0.5 + this.#chance.next()) * this.slowness + stallMs
+    if (this.slowness > 1 || stallMs > 0) this.delayedUntilMs = Math.max(this.delayedUntilMs, this.#world.nowMs + delayMs)
+    return delayMs
   }
 
   fault (operation: DiskOperation, path: string): string | undefined {

@@ -68,6 +68,8 @@ const recoveryMsMax = 15_000
 const settleMsMax = 60_000
 /** Longest time for what is under way to be answered or given up, and for the last reading. */
 const endMs = 60_000
+/** Time for a disk to do the work that has queued behind a delayed operation. */
+const diskCatchUpMs = 500
 const deliveryMs = 15_000
 const slotAskersCount = 3
 const slotPauseMs = 500
@@ -151,6 +153,8 @@ export class Simulation {
     for (const { stop } of parts) stop()
     const lastMs = world.nowMs + endMs
     world.run(lastMs, () => parts.every(({ idle }) => idle()))
+    // A leader shows readers only what its own disk has, though its followers may have committed more.
+    world.run(Math.max(...this.brokers.map(({ faults }) => faults.delayedUntilMs)) + diskCatchUpMs)
     for (const { readAll } of parts) readAll()
     world.run(lastMs, () => parts.every(({ allRead }) => allRead()))
     for (const { allRead, name } of parts) if (!allRead()) world.violate('Liveness', `${name}: what is there cannot be read ${endMs} ms after the last write`)
