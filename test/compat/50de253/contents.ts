@@ -40,7 +40,7 @@ export interface Handles {
 export interface Holds {
   readonly writtenAtMs: number
   readonly handles: Readonly<Record<Prefix, Handles>>
-  readonly contents: unknown
+  readonly contents: { readonly groups: object }
 }
 
 /** Every message that a reader can get now. */
@@ -67,7 +67,7 @@ export async function readOffsets (raw: ClusterClient, groupId: string): Promise
 }
 
 /** Plain data, which names its fields one by one: later versions may return more of them. */
-export async function readContents (clients: Clients, handles: Holds['handles']): Promise<unknown> {
+export async function readContents (clients: Clients, handles: Holds['handles']): Promise<Holds['contents']> {
   const { sdk, raw } = clients
   const admin = sdk.admin()
   const topics = (await admin.listTopics()).map(({ name }) => name).filter(name => !name.startsWith('__'))

@@ -215,7 +215,13 @@ async function open (t: Test, name: 'one' | 'three', roots: readonly [string[], 
 
   await t.test('a minute later', async t => {
     const clients = await connect(t, cluster)
-    t.strictSame(await readContents(clients, holds.handles), holds.contents, 'all is as the release saw it')
+    let contents = holds.contents
+    // As in Kafka, the list of groups leaves out those whose partition is between two leaders.
+    await until(async () => {
+      contents = await readContents(clients, holds.handles)
+      return Object.keys(holds.contents.groups).every(group => group in contents.groups)
+    }, 'all groups are listed')
+    t.strictSame(contents, holds.contents, 'all is as the release saw it')
     check(t, atOnce, clients, holds)
   })
   for (const { exit } of await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.stop(index)))) {
