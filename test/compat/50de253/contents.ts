@@ -40,7 +40,7 @@ export interface Handles {
 export interface Holds {
   readonly writtenAtMs: number
   readonly handles: Readonly<Record<Prefix, Handles>>
-  readonly contents: { readonly groups: object }
+  readonly contents: { readonly groups: object, readonly [part: string]: unknown }
 }
 
 /** Every message that a reader can get now. */
