@@ -1,4 +1,4 @@
-# A broker from the package that `npm pack` writes: docs/operations.md, "In a container".
+# A broker from the package that `npm pack` writes: docs/operations/install.md, "In a container".
 FROM node:26-slim
 COPY ringmq-*.tgz /tmp/ringmq.tgz
 RUN npm install --global /tmp/ringmq.tgz && rm /tmp/ringmq.tgz && install --directory --owner node /data

@@ -1,10 +1,10 @@
-/** Writes the tables of docs/compatibility.md, between their marks, from what `npm run test:clients:record` has seen. */
+/** Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run test:clients:record` has seen. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { type Recorded, readRecorded } from '../test/clients/compatibility/recorded.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
-export const page = 'docs/compatibility.md'
+export const page = 'docs/reference/compatibility.md'
 
 const recorded = Object.values(readRecorded())
 const ofKafka = recorded.flatMap(({ requests, ...client }) => requests === null ? [] : [{ ...client, requests }])

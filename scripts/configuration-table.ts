@@ -1,4 +1,4 @@
-/** Writes the tables of settings into docs/configuration.md, between their marks, from the settings themselves. */
+/** Writes the tables of settings into docs/reference/configuration.md, between their marks, from the settings themselves. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { settingFlag, settingNames, settings, settingVariable } from '../src/base/config.ts'
@@ -7,7 +7,7 @@ import { allowedValues } from '../src/base/setting-value.ts'
 import { topicSettings } from '../src/base/topic-config.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
-const page = 'docs/configuration.md'
+const page = 'docs/reference/configuration.md'
 
 export function settingsTable (): string {
   const rows = settingNames.map(name => {

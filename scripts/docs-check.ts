@@ -7,7 +7,7 @@ import { folder, referencePages } from './reference/pages.ts'
 
 const reference = referencePages()
 const pages: ReadonlyArray<readonly [page: string, current: (text: string) => string, command: string]> = [
-  ['docs/configuration.md', pageWithTable, 'npm run docs:configuration'],
+  ['docs/reference/configuration.md', pageWithTable, 'npm run docs:configuration'],
   [protocolPage, pageWithTables, 'npm run docs:protocol'],
   [compatibilityPage, pageWithRecorded, 'npm run docs:compatibility'],
   // A page that nothing writes any more should be gone.

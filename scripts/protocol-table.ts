@@ -1,4 +1,4 @@
-/** Writes the tables of docs/protocol.md, between their marks, from the definitions in src/protocol/apis. */
+/** Writes the tables of docs/reference/protocol.md, between their marks, from the definitions in src/protocol/apis. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { ErrorCode, isRetriable } from '../src/base/error-code.ts'
@@ -9,7 +9,7 @@ import { apis } from '../src/protocol/apis.ts'
 import type { AnyField, Fields, Type } from '../src/protocol/schema.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
-export const page = 'docs/protocol.md'
+export const page = 'docs/reference/protocol.md'
 
 const list: readonly AnyApi[] = Object.values(apis)
 

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { type PublicType, PublicTypes } from './public-types.ts'
 import { type Link, typeSection } from './type-markdown.ts'
 
-export const folder = 'docs/reference'
+export const folder = 'docs/reference/sdk'
 /** What programs import, and the file behind it. */
 export const modules = { ringmq: 'src/index.ts', 'ringmq/client': 'src/client/index.ts', 'ringmq/jobs': 'src/jobs/index.ts' } as const
 
@@ -18,12 +18,12 @@ interface Topic {
 const topics: Readonly<Record<string, Topic>> = {
   client: {
     title: 'Client',
-    about: 'The client of a cluster, its options and its errors. [sdk.md](../sdk.md) is the guide.',
+    about: 'The client of a cluster, its options and its errors. [sdk.md](../../guides/sdk.md) is the guide.',
     types: ['RingMQ', 'RingMQOptions', 'RingMQError', 'CallOptions', 'Duration', 'Moment']
   },
   producers: {
     title: 'Producers',
-    about: 'They send messages: at once, in order, [later](../delayed-messages.md), or with a [transaction](../transactions.md) here or [elsewhere](../half-messages.md).',
+    about: 'They send messages: at once, in order, [later](../../guides/delayed-messages.md), or with a [transaction](../../guides/transactions.md) here or [elsewhere](../../guides/half-messages.md).',
     types: [
       'Producer', 'ProducerOptions', 'SendBatchError', 'OrderedProducer', 'OrderedProducerOptions', 'DelayedProducer', 'TransactionProducer',
       'TransactionOptions'
@@ -31,7 +31,7 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   consumers: {
     title: 'Consumers',
-    about: 'They read messages, as members of a group or, as a reader, alone. [sdk.md](../sdk.md#consumers) is the guide, and [retries.md](../retries.md) the one for messages that fail.',
+    about: 'They read messages, as members of a group or, as a reader, alone. [sdk.md](../../guides/sdk.md#consumers) is the guide, and [retries.md](../../guides/retries.md) the one for messages that fail.',
     types: [
       'Consumer', 'ConsumerOptions', 'TransactionalConsumer', 'TransactionalConsumerOptions', 'RetryingConsumer', 'RetryingConsumerOptions', 'GroupOptions',
       'DeadLetters', 'DeadLettersOptions', 'Reader', 'ReaderOptions', 'GroupConsumer', 'DeserializerOptions'
@@ -44,7 +44,7 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   diagnostics: {
     title: 'Diagnostics',
-    about: 'The events that the SDK publishes with `node:diagnostics_channel`. [tracing.md](../tracing.md#diagnostics-channels) is the guide.',
+    about: 'The events that the SDK publishes with `node:diagnostics_channel`. [tracing.md](../../guides/tracing.md#diagnostics-channels) is the guide.',
     types: ['SendEvent', 'ProcessEvent', 'CommitEvent', 'FailureEvent', 'ConnectionEvent', 'RequestRetryEvent']
   },
   broker: {
@@ -54,7 +54,7 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   jobs: {
     title: 'Job library',
-    about: 'A job queue inside a program: `import { JobQueue } from \'ringmq/jobs\'`. [job-library.md](../job-library.md) is the guide.',
+    about: 'A job queue inside a program: `import { JobQueue } from \'ringmq/jobs\'`. [job-library.md](../../guides/job-library.md) is the guide.',
     types: ['JobQueue', 'JobQueueOptions', 'Task', 'MemoryStorage', 'SQLiteStorage', 'RedisStorage', 'MySQLStorage', 'BrokerStorage', 'JobStorage']
   }
 }
@@ -112,7 +112,7 @@ function contents (placed: Placed, exports: ReadonlyMap<string, readonly string[
   return [
     '# Reference of the SDK',
     note,
-    'Every class, function, option and type that programs can use. The guides begin at [sdk.md](../sdk.md).',
+    'Every class, function, option and type that programs can use. The guides begin at [sdk.md](../../guides/sdk.md).',
     ['| page | content |', '|---|---|', ...Object.entries(topics).map(([page, { title, about }]) => `| [${title}](${page}.md) | ${about} |`)].join('\n'),
     '## All names',
     [

@@ -56,5 +56,5 @@ const code = (text: string): string => `\`\`\`ts\n${text}\n\`\`\``
 function prose (text: string): string {
   return text
     .replace(/(?<![`\w])([A-Z]{3,}(?:_[A-Z]+)+|CLOSED)(?![`\w])/g, '`$1`')
-    .replace(/(?<![`/\w])docs\/([\w-]+\.md)(#[\w-]+)?/g, '[$1](../$1$2)')
+    .replace(/(?<![`/\w])docs\/([\w/-]+\.md)(#[\w-]+)?/g, '[$1](../../$1$2)')
 }

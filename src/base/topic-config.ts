@@ -1,5 +1,5 @@
 /**
- * The settings of topics: all that Kafka 4.3 has, and RingMQ's own. Validation, DescribeConfigs and the table in docs/configuration.md use this list.
+ * The settings of topics: all that Kafka 4.3 has, and RingMQ's own. Validation, DescribeConfigs and the table in docs/reference/configuration.md use this list.
  *
  * There are three kinds. Most settings change what the broker does. Some accept only the `values` that describe what RingMQ always does, and give
  * a `reason` for refusing others. The rest are `idle`: they belong to features that RingMQ does not have, so every valid value is accepted without effect.

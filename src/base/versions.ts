@@ -1,6 +1,6 @@
 /**
- * What this program writes and speaks, in one place: who changes a format raises its number here and says in docs/storage.md or
- * docs/controller.md how the older one is still read.
+ * What this program writes and speaks, in one place: who changes a format raises its number here and says in docs/internals/storage.md or
+ * docs/internals/controller.md how the older one is still read.
  *
  * A *feature level* stands for everything that all brokers of a cluster must understand before any of them may use it: new kinds of
  * metadata records, new messages between brokers. The controller raises the level of the cluster when every broker can do more, and

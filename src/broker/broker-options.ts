@@ -5,7 +5,7 @@ import type { BrokerConfig } from '../base/config.ts'
 type Text = string & {}
 
 /**
- * All settings of docs/configuration.md, by their camel-case names, such as `numPartitions`. A number counts in milliseconds or bytes, and text has
+ * All settings of docs/reference/configuration.md, by their camel-case names, such as `numPartitions`. A number counts in milliseconds or bytes, and text has
  * a unit, such as `'5s'` or `'1GiB'`. What is left out has its default.
  */
 export type BrokerOptions = { readonly [Name in keyof BrokerConfig]?: BrokerConfig[Name] | Text | undefined } & {

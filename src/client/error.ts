@@ -45,7 +45,7 @@ export type RingMQErrorCode =
  * | `UNAVAILABLE` | the storage cannot be reached now |
  * | `STORAGE_FAILED` | the storage cannot be used |
  *
- * All others are Kafka's names for what a broker refused, such as `UNKNOWN_TOPIC_OR_PARTITION`: see docs/protocol.md#error-codes.
+ * All others are Kafka's names for what a broker refused, such as `UNKNOWN_TOPIC_OR_PARTITION`: see docs/reference/protocol.md#error-codes.
  */
 export class RingMQError extends Error {
   override name = 'RingMQError'

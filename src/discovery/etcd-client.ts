@@ -1,6 +1,6 @@
 /**
  * The few calls that discovery makes to etcd, through the JSON gateway of its v3 API: keys and values in base64, 64-bit numbers as
- * text, every call a POST. With newcomer's and members' loops the only file that knows etcd; see docs/decisions/0011-discovery.md.
+ * text, every call a POST. With newcomer's and members' loops the only file that knows etcd; see docs/internals/decisions/0011-discovery.md.
  *
  * Several endpoints are one etcd: a call goes to the one that answered last, and on to the next when that is silent or has no
  * quorum. A call that failed may still have been done; every caller can make its call again.

@@ -1,5 +1,5 @@
 /**
- * Jobs in a cluster of brokers: the same ones that clients of beanstalkd's protocol see (docs/jobs.md). The brokers keep time, and tell a worker that
+ * Jobs in a cluster of brokers: the same ones that clients of beanstalkd's protocol see (docs/guides/jobs.md). The brokers keep time, and tell a worker that
  * waits as soon as there is a job.
  */
 import { createHash } from 'node:crypto'

@@ -56,7 +56,7 @@ export class Raft {
    * has surely lost its log votes for the other one. Not for anybody else: who left the group before may lack some of it.
    */
   otherOfTwo: MemberId = nobody
-  /** Nothing happens in the group: no ticks are needed until something does. See docs/raft.md. */
+  /** Nothing happens in the group: no ticks are needed until something does. See docs/internals/raft.md. */
   quiescent = false
 
   readonly #hardState: HardState

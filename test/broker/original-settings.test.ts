@@ -1,6 +1,6 @@
 /**
  * Every setting of a broker that the original's documents name. Either a test sees what it changes, or the start tells in one line that it changes
- * nothing, and docs/configuration.md says what stands for it.
+ * nothing, and docs/reference/configuration.md says what stands for it.
  */
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -92,7 +92,7 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
   'logging.compress': async t => t.strictSame([(await swept(t, { loggingCompress: false }))[0]!.endsWith('.gz'), (await swept(t, { loggingCompress: true }))[0]!.endsWith('.gz')], [false, true])
 }
 
-const page = readFileSync('docs/configuration.md', 'utf8')
+const page = readFileSync('docs/reference/configuration.md', 'utf8')
 
 for (const [key, seen] of Object.entries(keys)) {
   t.test(key, async t => {

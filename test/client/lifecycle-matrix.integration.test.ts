@@ -1,5 +1,5 @@
 /**
- * Every way to consume against every event of its life, with real brokers and sockets: the table in docs/sdk.md.
+ * Every way to consume against every event of its life, with real brokers and sockets: the table in docs/guides/sdk.md.
  * In most cells `a` is done, the handler of `b` is running when the event comes, and `c` is fetched but not begun.
  */
 import { once } from 'node:events'

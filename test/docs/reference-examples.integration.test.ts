@@ -67,7 +67,7 @@ t.test('every example compiles', async t => {
 })
 
 t.test('the examples about tracing compile', async t => {
-  const examples = Array.from(readFileSync('docs/tracing.md', 'utf8').matchAll(/^```ts\n([^]*?)^```/gm), ([, text]) => text!)
+  const examples = Array.from(readFileSync('docs/guides/tracing.md', 'utf8').matchAll(/^```ts\n([^]*?)^```/gm), ([, text]) => text!)
   t.ok(examples.length >= 3)
   const around = `
 declare const consumer: import('ringmq').Consumer, histogram: { observe (labels: object, value: number): void }

@@ -236,7 +236,7 @@ export interface BrokerRemoved extends Reply, Outcome {
   readonly kind: 'broker-removed'
 }
 
-/** Raises the level of features that all brokers use; see docs/controller.md. Answered with {@link FeatureAnswered}. */
+/** Raises the level of features that all brokers use; see docs/internals/controller.md. Answered with {@link FeatureAnswered}. */
 export interface FinalizeFeature extends Request {
   readonly kind: 'finalize-feature'
   readonly level: number
@@ -401,7 +401,7 @@ export interface ClusterImage {
   /** The active controller, {@link noNode} when none is known. */
   readonly controller: NodeId
   readonly self: NodeId
-  /** What all brokers of the cluster understand, see docs/controller.md. */
+  /** What all brokers of the cluster understand, see docs/internals/controller.md. */
   readonly featureLevel: number
 }
 

@@ -9,7 +9,7 @@
  *                        +---------- reserved --bury--> buried --kick--> ready
  *                                        +--delete--> gone, as from all other states
  * ```
- * Only deadlines are in memory alone. The rules and the sequences of events behind them: docs/jobs.md.
+ * Only deadlines are in memory alone. The rules and the sequences of events behind them: docs/guides/jobs.md.
  */
 import { ErrorCode } from '../../base/error-code.ts'
 import type { Message } from '../../base/effect.ts'

@@ -1,5 +1,5 @@
 /**
- * Frames between brokers, see docs/protocol.md, "Between brokers": a header like that of a client's request, in both directions,
+ * Frames between brokers, see docs/reference/protocol.md, "Between brokers": a header like that of a client's request, in both directions,
  * and a body by key.
  *
  * ```

@@ -35,7 +35,7 @@ t.test('each API that RingMQ shares with Kafka is asked', t => {
   t.end()
 })
 
-t.test('each row of docs/protocol.md is about a question that is asked', t => {
+t.test('each row of docs/reference/protocol.md is about a question that is asked', t => {
   const known = knownDifferences()
   t.ok(known.length > 10)
   for (const { api, title } of known) t.ok(questions.some(question => question.api === api && (title === '' || question.title === title)), `${api}, ${title}`)

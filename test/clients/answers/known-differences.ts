@@ -1,4 +1,4 @@
-/** The differences from Kafka that are meant: the table in docs/protocol.md. */
+/** The differences from Kafka that are meant: the table in docs/reference/protocol.md. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Question } from './question.ts'
@@ -12,7 +12,7 @@ export interface KnownDifference {
   covers (question: Question, path: string): boolean
 }
 
-const page = join(import.meta.dirname, '../../../docs/protocol.md')
+const page = join(import.meta.dirname, '../../../docs/reference/protocol.md')
 
 /** Reads the rows ``| `api` | question | `path` | why |`` between the marks of the page. */
 export function knownDifferences (): KnownDifference[] {

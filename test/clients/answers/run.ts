@@ -1,6 +1,6 @@
 /**
  * `npm run test:answers`: asks Apache Kafka and RingMQ the same questions and lists where the answers differ. Fails at a difference that
- * docs/protocol.md does not name, and at one that it names in vain.
+ * docs/reference/protocol.md does not name, and at one that it names in vain.
  *
  *   --api A,B            only these APIs
  *   --kafka HOST:PORT    a Kafka that runs already
@@ -62,7 +62,7 @@ async function compare (): Promise<number> {
   for (const row of known) {
     if (used.has(row) || (chosen !== undefined && !chosen.includes(row.api))) continue
     failures++
-    console.log(`${row.api}, ${row.title}: ${row.path}: docs/protocol.md names this difference, and there is none`)
+    console.log(`${row.api}, ${row.title}: ${row.path}: docs/reference/protocol.md names this difference, and there is none`)
   }
   console.log(`${answers} answers compared, ${used.size} known differences, ${failures} others`)
   return failures
