@@ -1,10 +1,10 @@
 /** Writes the tables of settings into docs/reference/configuration.md, between their marks, from the settings themselves. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { settingFlag, settingNames, settings, settingVariable } from '../src/base/config.ts'
-import { type Setting, withoutEffect } from '../src/base/setting.ts'
-import { allowedValues } from '../src/base/setting-value.ts'
-import { topicSettings } from '../src/base/topic-config.ts'
+import { settingFlag, settingNames, settings, settingVariable } from '../src/base/config/config.ts'
+import { type Setting, withoutEffect } from '../src/base/config/setting.ts'
+import { allowedValues } from '../src/base/config/setting-value.ts'
+import { topicSettings } from '../src/base/config/topic-config.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
 const page = 'docs/reference/configuration.md'

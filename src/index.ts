@@ -10,7 +10,7 @@ import type { Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
 import type { BrokerOptions } from './broker/broker-options.ts'
 
-export { ConfigError } from './base/setting.ts'
+export { ConfigError } from './base/config/setting.ts'
 export * from './client/index.ts'
 export type { Clock } from './base/clock.ts'
 export type { Broker, BrokerClock, BrokerHooks, BrokerOptions }
@@ -29,7 +29,7 @@ export type { Broker, BrokerClock, BrokerHooks, BrokerOptions }
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
-  const [broker, { optionWarnings }] = await Promise.all([import('./broker/broker.ts'), import('./base/config.ts')])
+  const [broker, { optionWarnings }] = await Promise.all([import('./broker/broker.ts'), import('./base/config/config.ts')])
   for (const warning of optionWarnings(options)) process.emitWarning(warning, 'RingMQWarning')
   return await broker.startBroker(options, hooks)
 }

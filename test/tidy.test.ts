@@ -52,30 +52,30 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
 const homes: Readonly<Record<string, readonly string[]>> = {
   piscina: ['src/runtime/offload.ts'],
   comlink: ['src/runtime/thread.ts'],
-  '@msgpack/msgpack': ['src/base/msgpack.ts'],
+  '@msgpack/msgpack': ['src/base/encoding/msgpack.ts'],
   'lz4-napi': ['src/record/compression.ts'],
   snappy: ['src/record/compression.ts'],
-  '@node-rs/crc32': ['src/base/crc32c.ts'],
-  pino: ['src/base/logger.ts'],
+  '@node-rs/crc32': ['src/base/encoding/crc32c.ts'],
+  pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
-  valibot: ['src/base/setting.ts'],
-  yaml: ['src/base/config-file.ts'],
+  valibot: ['src/base/config/setting.ts'],
+  yaml: ['src/base/config/config-file.ts'],
   commander: ['src/cli/'],
   'cli-table3': ['src/cli/'],
   'cli-progress': ['src/cli/'],
-  'node:zlib': ['src/record/compression.ts', 'src/base/log-file.ts'],
-  'node:fs': ['src/disk/disk.ts', 'src/disk/descriptors.ts', 'src/base/log-file.ts', 'src/base/log-writer.ts', 'src/base/home-path.ts', 'src/cli/'],
-  'node:fs/promises': ['src/disk/disk.ts', 'src/base/log-file.ts'],
+  'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts'],
+  'node:fs': ['src/disk/disk.ts', 'src/disk/descriptors.ts', 'src/base/logging/log-file.ts', 'src/base/logging/log-writer.ts', 'src/base/config/home-path.ts', 'src/cli/'],
+  'node:fs/promises': ['src/disk/disk.ts', 'src/base/logging/log-file.ts'],
   ioredis: ['src/jobs/redis-connection.ts'],
-  '@opentelemetry/api': ['src/client/spans.ts'],
+  '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql-connection.ts'],
   'node:sqlite': ['src/jobs/sqlite-storage.ts'],
-  'node:net': ['src/net/', 'src/client/connection.ts', 'src/cli/bench/beanstalk.ts', 'src/disk/folder-lock.ts'],
+  'node:net': ['src/net/', 'src/client/cluster/connection.ts', 'src/cli/bench/beanstalk.ts', 'src/disk/folder-lock.ts'],
   'node:crypto': ['src/base/prng.ts', 'src/jobs/broker-storage.ts', 'src/disk/folder-lock.ts', 'src/discovery/membership.ts'],
   'node:worker_threads': ['src/runtime/'],
   'node:child_process': [],
   'node:http': ['src/net/http/http-server.ts', 'src/discovery/etcd-client.ts'],
-  'node:diagnostics_channel': ['src/client/diagnostics.ts'],
+  'node:diagnostics_channel': ['src/client/tracing/diagnostics.ts'],
   'node:dgram': []
 }
 /** The same for what needs no import. */
@@ -193,7 +193,7 @@ function loadedWith (paths: readonly string[]): Map<string, string> {
 
 t.test('a broker loads nothing that only clients use', async t => {
   const loaded = loadedWith(['src/cli/program.ts', 'src/broker/broker.ts', 'src/broker/reactor.ts'])
-  for (const name of ['src/client/cluster.ts', 'cli-progress', 'cli-table3']) t.equal(loaded.get(name), undefined, name)
+  for (const name of ['src/client/cluster/cluster.ts', 'cli-progress', 'cli-table3']) t.equal(loaded.get(name), undefined, name)
   t.same([...loaded.keys()].filter(path => path.startsWith('src/jobs/')), [], 'the job library is apart')
   t.ok(loaded.size > 100)
 })
@@ -201,13 +201,13 @@ t.test('a broker loads nothing that only clients use', async t => {
 t.test('the job library loads no package, and nothing that speaks to brokers', async t => {
   const loaded = [...loadedWith(['src/jobs/index.ts']).keys()]
   t.same(loaded.filter(name => !name.startsWith('src/') && !isBuiltin(name)), [])
-  t.same(loaded.filter(name => /^src\/(protocol|record)\/|^src\/client\/connection\.ts$/.test(name)), [])
+  t.same(loaded.filter(name => /^src\/(protocol|record)\/|^src\/client\/cluster\/connection\.ts$/.test(name)), [])
 })
 
 t.test('a client command loads only what it needs, so that it answers at once', async t => {
-  const commands = sources.filter(path => /^src\/cli\/\w+-commands?\.ts$/.test(path) && path !== 'src/cli/broker-command.ts')
+  const commands = sources.filter(path => /^src\/cli\/(\w+\/)?\w+-commands?\.ts$/.test(path) && path !== 'src/cli/broker/broker-command.ts')
   t.ok(commands.length >= 4)
-  const loaded = loadedWith(['src/cli/program.ts', 'src/client/cluster.ts', ...commands])
+  const loaded = loadedWith(['src/cli/program.ts', 'src/client/cluster/cluster.ts', ...commands])
   const packages = [...loaded].filter(([name]) => !name.startsWith('src/') && !isBuiltin(name))
   const cheap = ['commander', 'valibot', 'cli-table3', 'lz4-napi', 'snappy', '@node-rs/crc32']
   t.same(packages.filter(([name]) => !cheap.includes(name)), [], 'packages beyond those that load within milliseconds')

@@ -3,9 +3,9 @@
  * It prints what the groups cost this process. The broker is to be looked at from outside.
  */
 import { setTimeout } from 'node:timers/promises'
-import { Cluster } from '../../src/client/cluster.ts'
-import { GroupSlots } from '../../src/client/group-slots.ts'
-import { TopicRouter } from '../../src/client/topic-router.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { GroupSlots } from '../../src/client/ordered/group-slots.ts'
+import { TopicRouter } from '../../src/client/cluster/topic-router.ts'
 
 export interface GroupsLoad {
   readonly port: number

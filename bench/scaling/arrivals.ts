@@ -7,7 +7,7 @@
  *     ^--------------- answer <----------hop--------'
  * ```
  */
-import { Heap, type HeapItem } from '../../src/base/heap.ts'
+import { Heap, type HeapItem } from '../../src/base/collections/heap.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import type { Costs } from './costs.ts'
 

@@ -1,5 +1,5 @@
 /** `HOST:PORT` as users write it, IPv6 addresses in brackets, and the addresses that brokers know each other by. */
-import type { MemberId, NodeId } from './ids.ts'
+import type { MemberId, NodeId } from './domain/ids.ts'
 
 export interface HostPort {
   readonly host: string

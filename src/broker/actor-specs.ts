@@ -1,8 +1,8 @@
 /** What the broker's parts call each other's actors: names for the supervisor, ids for messages, and the specs that threads make them from. */
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
-import type { BrokerConfig } from '../base/config.ts'
-import type { ActorId } from '../base/ids.ts'
-import type { LoggerOptions } from '../base/logger.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import type { ActorId } from '../base/domain/ids.ts'
+import type { LoggerOptions } from '../base/logging/logger.ts'
 import type { HostPort } from '../base/address.ts'
 import type { Membership } from '../discovery/membership.ts'
 import type { BrokerIdentity } from '../net/kafka/request-context.ts'
@@ -41,7 +41,7 @@ export type ReactorSpec =
 export interface ReactorInit {
   readonly config: BrokerConfig
   readonly metrics: SharedArrayBuffer
-  /** See base/topic-metrics.ts. */
+  /** See base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer
   readonly threads: number
   readonly logger: LoggerOptions

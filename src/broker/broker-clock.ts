@@ -1,9 +1,9 @@
 /** The date of an embedded broker, as its program sees and moves it. */
 import { inspect } from 'node:util'
 import { type Clock, ManualClock, systemClock } from '../base/clock.ts'
-import type { BrokerConfig } from '../base/config.ts'
-import { ConfigError } from '../base/setting.ts'
-import { parseDuration } from '../base/units.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import { ConfigError } from '../base/config/setting.ts'
+import { parseDuration } from '../base/text/units.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 
 /** The last moment that a `Date` can be. */

@@ -1,5 +1,5 @@
 /** The options of an embedded broker, with the types that the table of settings gives them. */
-import type { BrokerConfig } from '../base/config.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
 
 /** Every value may also be text, as in a configuration file: `'5s'`, `'1GiB'`. This form of `string` keeps an editor's list of allowed words. @internal */
 type Text = string & {}

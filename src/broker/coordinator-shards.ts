@@ -10,8 +10,8 @@ import { TransactionCoordinator, type TransactionCounts } from '../actors/transa
 import type { TransactionEntry } from '../actors/transactions/transaction-entry.ts'
 import { TransactionTable } from '../actors/transactions/transaction-table.ts'
 import type { Clock } from '../base/clock.ts'
-import type { ActorId } from '../base/ids.ts'
-import { groupsTopic, transactionsTopic } from '../base/internal-topics.ts'
+import type { ActorId } from '../base/domain/ids.ts'
+import { groupsTopic, transactionsTopic } from '../base/domain/internal-topics.ts'
 import type { Chance } from '../base/prng.ts'
 import { LogEntries } from '../replica/log-entries.ts'
 

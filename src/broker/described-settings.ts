@@ -1,8 +1,8 @@
 /** Translates the broker's configuration into Kafka's settings, for DescribeConfigs of brokers and for the defaults of topics. */
 import { formatAddress } from '../base/address.ts'
-import { type BrokerConfig, brokerConfig } from '../base/config.ts'
-import type { DescribedSetting, ValueType } from '../base/setting-value.ts'
-import { topicSettings } from '../base/topic-config.ts'
+import { type BrokerConfig, brokerConfig } from '../base/config/config.ts'
+import type { DescribedSetting, ValueType } from '../base/config/setting-value.ts'
+import { topicSettings } from '../base/config/topic-config.ts'
 import type { BrokerIdentity } from '../net/kafka/request-context.ts'
 
 type Value = string | number | boolean | readonly string[] | null

@@ -1,5 +1,5 @@
 /** Watches the data folder of a broker that runs. */
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 
 /** How often the broker checks its data folder. */

@@ -7,8 +7,8 @@
  */
 import type { PartitionImage, TopicImage } from '../actors/controller/messages.ts'
 import type { CommittedGroup, CommittedListed } from '../actors/groups/messages.ts'
-import type { ActorId } from '../base/ids.ts'
-import { isInternal } from '../base/internal-topics.ts'
+import type { ActorId } from '../base/domain/ids.ts'
+import { isInternal } from '../base/domain/internal-topics.ts'
 import type { GroupLags, TopicLag } from '../net/http/group-lines.ts'
 import type { Network } from '../net/kafka/network.ts'
 import type { Reply } from '../runtime/actor.ts'

@@ -1,6 +1,6 @@
 /** Measures a reactor thread once a second: how busy its loop is, how late its timers are, what its actor system did. */
 import type { Clock } from '../base/clock.ts'
-import { type Metric, type MetricRow, metrics } from '../base/metrics.ts'
+import { type Metric, type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import type { ActorSystem } from '../runtime/actor-system.ts'
 import type { SystemStats } from '../runtime/system-options.ts'
 

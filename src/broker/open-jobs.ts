@@ -1,8 +1,8 @@
 /** Makes what serves clients of the job queue, on the thread that listens for them. */
 import { hostname, machine, version as osVersion } from 'node:os'
-import type { BrokerConfig } from '../base/config.ts'
-import type { Logger } from '../base/logger.ts'
-import type { Metric, MetricRow } from '../base/metrics.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import type { Logger } from '../base/logging/logger.ts'
+import type { Metric, MetricRow } from '../base/metrics/metrics.ts'
 import { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import type { Network } from '../net/kafka/network.ts'
 import type { ThreadContext } from '../runtime/program.ts'

@@ -1,5 +1,5 @@
 /** Opens the port of a listener, or says what to do if another program has it by now: it was free when this broker looked. */
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import { formatAddress } from '../base/address.ts'
 import { Unstartable } from '../runtime/cell.ts'
 import type { ReactorSpec } from './actor-specs.ts'

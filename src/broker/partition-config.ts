@@ -1,7 +1,7 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
-import type { BrokerConfig } from '../base/config.ts'
-import { heldBy, isInternal, jobsTopic } from '../base/internal-topics.ts'
-import { dedupMessagesMax, topicSetting } from '../base/topic-config.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
+import { dedupMessagesMax, topicSetting } from '../base/config/topic-config.ts'
 import type { PartitionConfig } from '../actors/partition/messages.ts'
 import type { LogConfig } from '../log/log.ts'
 

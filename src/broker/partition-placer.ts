@@ -3,8 +3,8 @@ import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementF
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { Placer as PartitionPlacer } from '../actors/controller/options.ts'
 import type { Effect, Post } from '../base/effect.ts'
-import type { PartitionIndex, TopicId } from '../base/ids.ts'
-import type { Logger } from '../base/logger.ts'
+import type { PartitionIndex, TopicId } from '../base/domain/ids.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import { partitionName, type ReactorSpec } from './actor-specs.ts'
 import type { Placer } from '../runtime/program.ts'
 

@@ -2,9 +2,9 @@
 import { setImmediate } from 'node:timers/promises'
 import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../actors/partition/messages.ts'
-import { ErrorCode } from '../base/error-code.ts'
-import { Connection } from '../client/connection.ts'
-import { ConnectionError } from '../client/connection-error.ts'
+import { ErrorCode } from '../base/domain/error-code.ts'
+import { Connection } from '../client/cluster/connection.ts'
+import { ConnectionError } from '../client/errors/connection-error.ts'
 import type { Network } from '../net/kafka/network.ts'
 import { listOffsets } from '../protocol/apis/list-offsets.ts'
 

@@ -1,9 +1,9 @@
 /** The logs of a reactor thread: where they are, what they share (disk, append memory, scans, boot id), and how one is opened. */
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.ts'
-import type { Offset } from '../base/ids.ts'
-import type { Logger } from '../base/logger.ts'
-import { type MetricRow, metrics } from '../base/metrics.ts'
+import type { Offset } from '../base/domain/ids.ts'
+import type { Logger } from '../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { BlockPool } from '../log/block-pool.ts'
 import type { Disk } from '../disk/disk.ts'
 import { readVotedGroups } from '../disk/hard-state-store.ts'

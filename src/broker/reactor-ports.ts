@@ -3,7 +3,7 @@
  * daemon's are made here; a simulator passes its own and runs the very same parts.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
-import { openLog, type LogOutput } from '../base/logger.ts'
+import { openLog, type LogOutput } from '../base/logging/logger.ts'
 import { cryptoChance, type Chance } from '../base/prng.ts'
 import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'

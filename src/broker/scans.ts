@@ -2,7 +2,7 @@
  * Scans of segments for one reactor thread: recovery's, and the slow round over closed segments that finds damage while
  * there may still be a backup. Large ones run on another thread, whose pool is loaded by the first of them.
  */
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { Log } from '../log/log.ts'
 import { scanFile, type Scan } from '../log/scan.ts'

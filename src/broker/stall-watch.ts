@@ -2,7 +2,7 @@
  * Finds the job queue and the coordinators that lead on this thread and serve nobody. Elections and starts do not
  * count, because they make progress or end much sooner.
  */
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import type { Replica } from '../replica/replica.ts'
 
 /** Checks come each second. They are counted, not timed, so that a process that was suspended reports nothing. */

@@ -2,8 +2,8 @@
  * Compresses batches of clients as their topic says, before they are handed to the partition. The partition and its replicas then treat a batch
  * like one that its producer compressed.
  */
-import type { BrokerConfig } from '../base/config.ts'
-import { crc32c } from '../base/crc32c.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { Codec, compress, CompressionError, decompress } from '../record/compression.ts'
 import { BatchFault, attributesOf, baseTimestampOf, batchHeaderBytes, batchPrefixBytes, codecOf, isControl, recordCountOf, validateBatch } from '../record/record-batch.ts'
 import { RecordScan } from '../record/record-scan.ts'

@@ -1,7 +1,7 @@
 /** The tubes of the job queue for the metrics page, at the broker that leads it. */
 import type { TubesListed } from '../actors/jobs/messages.ts'
 import { noActor } from '../actors/controller/messages.ts'
-import { jobsTopic } from '../base/internal-topics.ts'
+import { jobsTopic } from '../base/domain/internal-topics.ts'
 import type { ShownTubes } from '../net/http/tube-lines.ts'
 import type { Network } from '../net/kafka/network.ts'
 

@@ -2,12 +2,12 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { formatAddress } from '../base/address.ts'
-import { type ClientConfig, loadClient, type LoadedClientConfig } from '../base/client-config.ts'
-import type { ConfigFile } from '../base/config-file.ts'
-import { expandHome } from '../base/home-path.ts'
-import type { LogOutput, Logger } from '../base/logger.ts'
-import { decodeText } from '../base/text-encoding.ts'
-import type { Cluster } from '../client/cluster.ts'
+import { type ClientConfig, loadClient, type LoadedClientConfig } from '../base/config/client-config.ts'
+import type { ConfigFile } from '../base/config/config-file.ts'
+import { expandHome } from '../base/config/home-path.ts'
+import type { LogOutput, Logger } from '../base/logging/logger.ts'
+import { decodeText } from '../base/text/text-encoding.ts'
+import type { Cluster } from '../client/cluster/cluster.ts'
 import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
 
 /** Read when no --config is given, if it is there. */
@@ -107,7 +107,7 @@ export async function withSession (name: string, flags: ClientFlags, run: (sessi
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
   const brokers = config.brokerAddrs.map(parseBroker)
-  const { Cluster } = await import('../client/cluster.ts') // late: a broker that starts has no use for a client
+  const { Cluster } = await import('../client/cluster/cluster.ts') // late: a broker that starts has no use for a client
   const cluster = new Cluster({ brokers, timeoutMs: config.timeoutMs })
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')
@@ -126,7 +126,7 @@ export async function withSession (name: string, flags: ClientFlags, run: (sessi
 export const placeOf = ({ brokerAddrs, topic, timeoutMs }: ClientConfig): FailurePlace => ({ brokers: brokerAddrs.map(address => formatAddress(parseBroker(address))), topic, timeoutMs })
 
 async function openClientLog (path: string): Promise<LogOutput> {
-  const { openLog } = await import('../base/logger.ts')
+  const { openLog } = await import('../base/logging/logger.ts')
   try {
     return openLog({ level: 'info', file: { path, maxBytes: 100e6, maxBackups: 3, maxAgeMs: 0, compress: false } })
   } catch (error) {

@@ -1,9 +1,9 @@
 /** Turns whatever went wrong into one line for people: what failed, where, what to try. */
-import { ConfigError } from '../base/config.ts'
-import { printable } from '../base/printable.ts'
-import { BrokerError } from '../client/broker-error.ts'
-import { ConnectionError, silentPortAdvice } from '../client/connection-error.ts'
-import { RingMQError } from '../client/error.ts'
+import { ConfigError } from '../base/config/config.ts'
+import { printable } from '../base/text/printable.ts'
+import { BrokerError } from '../client/errors/broker-error.ts'
+import { ConnectionError, silentPortAdvice } from '../client/errors/connection-error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 import { commandLine } from './version.ts'
 
 /** One for each kind of failure. Scripts know them: a code keeps its meaning. 130 and 143 stand for SIGINT and SIGTERM. */

@@ -1,10 +1,10 @@
 /** Waiting, with a bar where somebody watches, for work that a cluster does by itself. */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../base/clock.ts'
-import { parseDuration } from '../base/units.ts'
+import { parseDuration } from '../base/text/units.ts'
 import { retrying } from '../client/deadlines.ts'
 import { CliError, exitCode } from './failure.ts'
-import { type Progress, showProgress } from './progress.ts'
+import { type Progress, showProgress } from './terminal/progress.ts'
 import { commandLine } from './version.ts'
 
 const pollMs = 500

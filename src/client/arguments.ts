@@ -1,7 +1,7 @@
 /** What programs give to the calls of a client, and how wrong values are told. */
-import { suggestion } from '../base/nearest.ts'
-import { durationWarning, parseDuration, parseSize, timeMsMin } from '../base/units.ts'
-import { invalidArgument, RingMQError } from './error.ts'
+import { suggestion } from '../base/text/nearest.ts'
+import { durationWarning, parseDuration, parseSize, timeMsMin } from '../base/text/units.ts'
+import { invalidArgument, RingMQError } from './errors/error.ts'
 import { warnOnce } from './warnings.ts'
 
 /** Text, which is sent as UTF-8, or bytes. */

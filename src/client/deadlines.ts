@@ -9,9 +9,9 @@
 import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
 import { cryptoChance } from '../base/prng.ts'
-import { ClosedError } from './connection-error.ts'
-import { tellOfRetry } from './diagnostics.ts'
-import { RingMQError } from './error.ts'
+import { ClosedError } from './errors/connection-error.ts'
+import { tellOfRetry } from './tracing/diagnostics.ts'
+import { RingMQError } from './errors/error.ts'
 import { sleep, startTimer } from './timers.ts'
 
 /** An election takes a fraction of a second, so the first retries come early. The limit is that of Kafka's clients. */

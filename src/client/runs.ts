@@ -7,9 +7,9 @@
  * ```
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { parseDuration } from '../base/units.ts'
+import { parseDuration } from '../base/text/units.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
-import { invalidArgument, RingMQError } from './error.ts'
+import { invalidArgument, RingMQError } from './errors/error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
 import { sleep, startTimer, untilAborted } from './timers.ts'
 import { warnOnce } from './warnings.ts'

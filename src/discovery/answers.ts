@@ -1,7 +1,7 @@
 /** What other brokers sent, before anything believes it: each field is looked at, whatever is more is left out. */
 import { type Founder, hostPattern, type PeerAddress } from '../base/address.ts'
-import { ErrorCode, errorName, isRetriable } from '../base/error-code.ts'
-import type { MemberId, NodeId } from '../base/ids.ts'
+import { ErrorCode, errorName, isRetriable } from '../base/domain/error-code.ts'
+import type { MemberId, NodeId } from '../base/domain/ids.ts'
 import type { Discovered, JoinAnswer, JoinRequest } from './peer-calls.ts'
 
 const namePattern = /^[\w.-]{1,128}$/

@@ -3,8 +3,8 @@
  * are learnt; a list needs nothing more.
  */
 import type { HostPort, PeerAddress } from '../base/address.ts'
-import type { BrokerConfig } from '../base/config.ts'
-import type { Logger } from '../base/logger.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import type { DiscoveryMetrics } from './etcd-registration.ts'
 import { clusterRecordOf, type Membership } from './membership.ts'
 

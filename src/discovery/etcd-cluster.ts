@@ -9,7 +9,7 @@
  * was killed before it could note what it won finds itself there, and one whose disk was erased finds somebody else.
  */
 import { formatAddress, type HostPort } from '../base/address.ts'
-import type { MemberId, NodeId } from '../base/ids.ts'
+import type { MemberId, NodeId } from '../base/domain/ids.ts'
 import type { EtcdPort, Lease } from './etcd-client.ts'
 import { DiscoveryError, founderOf, type Joined } from './membership.ts'
 import { readDiscovered } from './answers.ts'

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleepFor } from 'node:timers/promises'
 import { formatAddress, type PeerAddress } from '../base/address.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import type { BrokerRecord, ClusterRecord, EtcdCluster } from './etcd-cluster.ts'
 import type { Lease } from './etcd-client.ts'
 import { within } from './waiting.ts'

@@ -1,7 +1,7 @@
 /** What a broker knows of its place once it is found: who it is, in which cluster, and where the others are. */
 import { createHash } from 'node:crypto'
 import { type Founder, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
-import type { MemberId, NodeId } from '../base/ids.ts'
+import type { MemberId, NodeId } from '../base/domain/ids.ts'
 import type { DirectoryIdentity } from '../disk/data-directory.ts'
 import type { Discovered } from './peer-calls.ts'
 

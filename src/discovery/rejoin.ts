@@ -4,7 +4,7 @@
  * nobody for ever. So it asks to join, as a newcomer does; the answer comes back over the same connection, and a known folder gets its old numbers.
  */
 import { formatAddress, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
-import type { BrokerConfig } from '../base/config.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
 import { readDiscovered, readJoinAnswer } from './answers.ts'
 import type { Membership } from './membership.ts'
 import { endpointsOf } from './newcomer.ts'

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleepFor } from 'node:timers/promises'
 import { type Clock, systemClock } from '../base/clock.ts'
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import type { Chance } from '../base/prng.ts'
 
 const delayMsMin = 100

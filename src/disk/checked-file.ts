@@ -6,7 +6,7 @@
  * 0 magic 'RMQf' | 4 format version u32 | 8 length u32 | 12 crc32c of the content u32 | 16 content
  * ```
  */
-import { crc32c } from '../base/crc32c.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { type Disk, type DiskFile, isMissing } from './disk.ts'
 import { dirname } from 'node:path'
 

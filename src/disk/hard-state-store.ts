@@ -10,8 +10,8 @@
  */
 import { join } from 'node:path'
 import { assert } from '../base/assert.ts'
-import { crc32c } from '../base/crc32c.ts'
-import type { Term } from '../base/ids.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
+import type { Term } from '../base/domain/ids.ts'
 import { readWhole, replaceWhole, writeAt } from './checked-file.ts'
 import type { Disk, DiskFile } from './disk.ts'
 

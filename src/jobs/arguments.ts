@@ -1,6 +1,6 @@
 /** What programs give to the calls of a queue, and what is allowed. Each function throws a RingMQError, `INVALID_ARGUMENT`. */
 import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
-import { invalidArgument } from '../client/error.ts'
+import { invalidArgument } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
 import type { NewJob } from './storage.ts'
 

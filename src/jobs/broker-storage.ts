@@ -3,11 +3,11 @@
  * waits as soon as there is a job.
  */
 import { createHash } from 'node:crypto'
-import { clusterAt, type RingMQOptions } from '../client/cluster-at.ts'
-import type { Cluster, ClusterOptions } from '../client/cluster.ts'
-import { ClosedError } from '../client/connection-error.ts'
-import { invalidArgument, RingMQError } from '../client/error.ts'
-import type { ClaimedJob, JobClient, JobToFinish, SeenJob as JobSeen } from '../client/job-client.ts'
+import { clusterAt, type RingMQOptions } from '../client/cluster/cluster-options.ts'
+import type { Cluster, ClusterOptions } from '../client/cluster/cluster.ts'
+import { ClosedError } from '../client/errors/connection-error.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
+import type { ClaimedJob, JobClient, JobToFinish, SeenJob as JobSeen } from '../client/jobs/job-client.ts'
 import { sleep } from '../client/timers.ts'
 import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
 
@@ -57,7 +57,7 @@ export class BrokerStorage implements JobStorage {
   async open (): Promise<void> {
     const closes = this.#closes
     // Loaded late, as programs with other storages need none of it.
-    const [{ Cluster }, { JobClient }] = await Promise.all([import('../client/cluster.ts'), import('../client/job-client.ts')])
+    const [{ Cluster }, { JobClient }] = await Promise.all([import('../client/cluster/cluster.ts'), import('../client/jobs/job-client.ts')])
     await this.#closing
     if (this.#closes !== closes) throw new ClosedError()
     this.#cluster?.close()

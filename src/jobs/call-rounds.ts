@@ -8,7 +8,7 @@
  * ```
  */
 import { systemClock } from '../base/clock.ts'
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 
 interface Call<Kind> {
   readonly kind: Kind

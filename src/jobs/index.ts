@@ -3,8 +3,8 @@
 /// <reference types="node" preserve="true" />
 import { nodeProblem } from '../base/node-version.ts'
 
-export { RingMQError } from '../client/error.ts'
-export type { RingMQErrorCode } from '../client/error.ts'
+export { RingMQError } from '../client/errors/error.ts'
+export type { RingMQErrorCode } from '../client/errors/error.ts'
 export type { Duration, Size } from '../client/arguments.ts'
 export { BrokerStorage } from './broker-storage.ts'
 export type { BrokerStorageOptions } from './broker-storage.ts'

@@ -1,6 +1,6 @@
 /** The queue that programs use: it checks what they give, lets workers wait, and leaves the jobs to a storage. */
 import { type Duration, unlessAborted } from '../client/arguments.ts'
-import { invalidArgument, RingMQError } from '../client/error.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
 import { checkedCount, checkedDuration, checkedPriority, checkedTopic, checkedTopics, checkOptions, type JobToPut, newJob, type PutOptions } from './arguments.ts'
 import { HeldJobs } from './held-jobs.ts'

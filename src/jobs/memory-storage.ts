@@ -1,9 +1,9 @@
 /** Jobs in this process's memory: the quickest storage, for one process. They end with it. */
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Size } from '../client/arguments.ts'
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 import { checkedBytes, checkOptions } from './arguments.ts'
-import { Heap, isBefore } from '../base/heap.ts'
+import { Heap, isBefore } from '../base/collections/heap.ts'
 import {
   isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
   type StoredJob, sweepJobsMax

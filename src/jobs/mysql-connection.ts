@@ -4,7 +4,7 @@
  */
 import { systemClock } from '../base/clock.ts'
 import { startDeadline } from '../client/deadlines.ts'
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 
 /** Text is given as bytes, so that no character set and no mode of the server can change it. */
 export type Value = number | Buffer | null | readonly Value[]

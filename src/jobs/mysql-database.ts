@@ -3,7 +3,7 @@
  * before its commit. When the answer to a commit is lost, nobody knows, and the caller is told.
  */
 import { type InTime, isRetriable, retrying } from '../client/deadlines.ts'
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 import { isCertificateProblem, messageOf } from './connection-problems.ts'
 import {
   type ConnectionOptions, loadMySQL2, type MySQL2, MySQLConnection, type Result, type Row, type Session, type Value

@@ -5,7 +5,7 @@
  * index gives claims, sweeps and peeks their order. A claim needs it: a locking read that sorts by itself locks all ready jobs, and others find none.
  */
 import type { Duration } from '../client/arguments.ts'
-import { invalidArgument, RingMQError } from '../client/error.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { checkedCount, checkedTimeout, checkOptions } from './arguments.ts'
 import { CallRounds } from './call-rounds.ts'
 import { parsedUrl } from './connection-problems.ts'

@@ -2,7 +2,7 @@
  * Creates the tables of jobs in MySQL, and adds the columns that tables of older versions lack. Older versions ignore
  * those columns, so they can share the tables. Other programs may do the same steps at the same time.
  */
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 import type { MySQLDatabase } from './mysql-database.ts'
 
 /** The database's clock, in milliseconds since 1970, whatever the time zone is. */

@@ -8,7 +8,7 @@
  */
 import { systemClock } from '../base/clock.ts'
 import { beforeDeadline, retryDelayMs, startDeadline } from '../client/deadlines.ts'
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 import { sleep } from '../client/timers.ts'
 import { isCertificateProblem, messageOf } from './connection-problems.ts'
 import { keyNames, scripts } from './redis-scripts.ts'

@@ -1,6 +1,6 @@
 /** Jobs in Redis, for programs on any machine. Each change is one script (`redis-scripts.ts`), so that no two workers can get the same job. */
 import type { Duration } from '../client/arguments.ts'
-import { invalidArgument, RingMQError } from '../client/error.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { checkedTimeout, checkOptions } from './arguments.ts'
 import { parsedUrl } from './connection-problems.ts'
 import { type Commands, RedisConnection, type RedisConnectionOptions } from './redis-connection.ts'

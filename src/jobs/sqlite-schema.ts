@@ -4,7 +4,7 @@
  * The table `ringmq_schema` records their version. Versions up to 0.1 of this library used `PRAGMA user_version` for
  * that, which belongs to the program. It stays as it is, so that those versions can still share a file that they made.
  */
-import { RingMQError } from '../client/error.ts'
+import { RingMQError } from '../client/errors/error.ts'
 
 /** The names of the tables in one file. */
 export interface Tables {

@@ -13,8 +13,8 @@
  * abort or a stop it waits only briefly for that response, and jobs that arrive later are given back.
  */
 import { cryptoChance, uuidHex } from '../base/prng.ts'
-import { RingMQError } from '../client/error.ts'
-import { EventLoopTurns } from '../client/event-loop-turns.ts'
+import { RingMQError } from '../client/errors/error.ts'
+import { EventLoopTurns } from '../client/consumer/event-loop-turns.ts'
 import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
 import { reactMsMax } from './stopping.ts'

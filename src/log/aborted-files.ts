@@ -5,7 +5,7 @@
  *
  * One that is missing or damaged is made up for by its reader, from the batches. Only the log's owner writes them.
  */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { baseOffsetOf, batchBytesOf, isTransactional, producerIdOf } from '../record/record-batch.ts'
 import { isMarker, markerOf } from '../record/transaction-marker.ts'
 import { readChecked, writeChecked } from '../disk/checked-file.ts'

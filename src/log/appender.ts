@@ -11,7 +11,7 @@
  * A small batch lies in one block, so that it can be read as one piece; a larger one is spread over as many as it needs, its
  * header whole in the first. A block belongs to one segment.
  */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, isHidden, nextOffsetOf, stamp } from '../record/record-batch.ts'
 import type { Block, BlockHolder, BlockPool } from './block-pool.ts'

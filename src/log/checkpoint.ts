@@ -16,8 +16,8 @@
  * The last two fields were added later: versions before 0.2 neither write nor read them.
  */
 import { join } from 'node:path'
-import { crc32c } from '../base/crc32c.ts'
-import type { Offset } from '../base/ids.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'
 import { readWhole, syncFile, writeAt } from '../disk/checked-file.ts'
 

@@ -1,5 +1,5 @@
 /** Writes a log's checkpoints and its list of terms, one after the other and in the order that recovery relies on. */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { Checkpoint, type CheckpointState } from './checkpoint.ts'
 import { writeChecked } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../base/clock.ts'
 import type { Post } from '../base/effect.ts'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import type { Appender } from './appender.ts'
 import type { LogPoint } from './checkpoint.ts'
 import type { LogConfig } from './log-config.ts'

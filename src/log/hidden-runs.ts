@@ -8,7 +8,7 @@
  * Only what was appended since the log was opened is known, and of that the newest runs. All else counts as visible: a reader then gets a
  * filler at once. The other way round it would wait beside a record.
  */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 
 const runsMax = 64
 

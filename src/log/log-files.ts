@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { type SegmentAborted, writeAborted } from './aborted-files.ts'
 import type { CheckpointState, LogPoint } from './checkpoint.ts'
 import { type Checkpointer, sameState } from './checkpointer.ts'

@@ -6,7 +6,7 @@
  * `restart`, a checked file: offset f64 | term of the entry before it u32 | the owner's states …
  */
 import { join } from 'node:path'
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import { readChecked, writeChecked } from '../disk/checked-file.ts'
 import { type CheckpointState, readCheckpoint } from './checkpoint.ts'
 import { Checkpointer } from './checkpointer.ts'

@@ -3,7 +3,7 @@
  * below it go. What fails is tried again when the log is maintained.
  */
 import type { EffectSink } from '../base/effect.ts'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import type { LogFiles } from './log-files.ts'
 import type { LogJobs } from './log-jobs.ts'
 import type { Segment } from './segment.ts'

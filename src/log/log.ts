@@ -9,7 +9,7 @@
  * writes a group, so a group costs no closure. Nothing here waits: work leaves as effects and comes back through {@link Log.handle}.
  */
 import type { Effect, EffectSink, Post } from '../base/effect.ts'
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 import { isControl, isHidden } from '../record/record-batch.ts'
 import type { SegmentAborted } from './aborted-files.ts'

@@ -1,5 +1,5 @@
 /** Where the bytes for a fetch are: made by the log, read by whoever answers, on whatever thread. */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import { type AbortedRange, noneAborted } from './aborted-range.ts'
 import type { Segment } from './segment.ts'
 

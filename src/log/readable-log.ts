@@ -1,5 +1,5 @@
 /** What may be asked of a log: where it begins and ends, which term wrote what, and where to read. Nothing here changes it. */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import { noneAborted } from './aborted-range.ts'
 import type { Appender } from './appender.ts'
 import type { LogFiles } from './log-files.ts'

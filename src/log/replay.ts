@@ -1,5 +1,5 @@
 /** Shows a log's owner, when it opens, what its state is made of: the newest snapshot and every batch behind it. */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { batchBytesOf } from '../record/record-batch.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { StateSnapshots } from './state-snapshots.ts'

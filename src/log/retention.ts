@@ -5,7 +5,7 @@
  * a time still to come does not keep a segment, and one that lies before the last write is believed only when the records say so too,
  * since earlier versions stored headers as they came.
  */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import type { EffectSink } from '../base/effect.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { LogConfig } from './log-config.ts'

@@ -2,7 +2,7 @@
  * Reads a segment's file batch by batch and checks every checksum: for recovery and for the scrub. It keeps no state and takes
  * plain data in and out, so it can run on another thread.
  */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import { decompress } from '../record/compression.ts'
 import {
   baseOffsetOf, baseTimestampOf, batchBytesOf, batchHeaderBytes, batchMagic, BatchFault, codecOf, isControl, isLogAppendTime, leaderEpochOf, magicOf,

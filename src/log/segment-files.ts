@@ -1,5 +1,5 @@
 /** The slow work on a log's files: creating, closing, cutting, copying and removing segments. Plain functions of their arguments. */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../record/record-batch.ts'
 import type { LogPoint } from './checkpoint.ts'
 import { readAt, readWhole, replaceWhole, syncFile, writeAt } from '../disk/checked-file.ts'

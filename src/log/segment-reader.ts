@@ -11,7 +11,7 @@
  * Where it would get nothing else it gets a filler, which it skips: clients that get nothing, or an empty batch, ask for the same offset again.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 import { batchHeaderBytes } from '../record/record-batch.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'

@@ -3,7 +3,7 @@
  * kept; one that is damaged, or lies above the end of the log, is passed over and removed. What is pending has files of its own, `.rows`.
  */
 import { join } from 'node:path'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { readChecked, writeChecked } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'
 import { offsetName, offsetOfName } from './segment.ts'

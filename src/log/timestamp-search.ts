@@ -1,5 +1,5 @@
 /** Finds records by time: off the hot path, on the disk, from a plan that the log's owner hands out. */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import {
   baseOffsetOf, baseTimestampOf, batchBytesOf, batchHeaderBytes, codecOf, isControl, isLogAppendTime, leaderEpochOf, maxTimestampOf, nextOffsetOf, recordCountOf
 } from '../record/record-batch.ts'

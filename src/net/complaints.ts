@@ -1,5 +1,5 @@
 /** Log lines about what others do wrong, as often as they like: of each kind a line now and then, with how many were left out. */
-import type { Logger } from '../base/logger.ts'
+import type { Logger } from '../base/logging/logger.ts'
 
 const periodMs = 10_000
 /** Kinds are few; of others (a peer that lies about its name) no more are told apart. */

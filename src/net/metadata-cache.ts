@@ -3,9 +3,9 @@
  * partition's actor without leaving the thread. It may be behind what is true by now: a partition decides for itself whether it leads.
  */
 import { noNode, type BrokerImage, type ClusterImage, type MetadataChanged, type PartitionImage, type TopicImage } from '../actors/controller/messages.ts'
-import { ErrorCode } from '../base/error-code.ts'
-import type { NodeId, TopicId } from '../base/ids.ts'
-import { isInternal } from '../base/internal-topics.ts'
+import { ErrorCode } from '../base/domain/error-code.ts'
+import type { NodeId, TopicId } from '../base/domain/ids.ts'
+import { isInternal } from '../base/domain/internal-topics.ts'
 
 const nobody: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
 

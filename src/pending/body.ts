@@ -5,7 +5,7 @@
  *  crc u32 of what follows | created i64 | header count u32 | key and value bytes u32 | key, value (with their lengths) | headers
  * ```
  */
-import { crc32c } from '../base/crc32c.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { frameRecords } from '../record/frame-records.ts'
 import { batchHeaderBytes } from '../record/record-batch.ts'
 import { varintLength, writeVarint } from '../record/varint.ts'

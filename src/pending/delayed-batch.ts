@@ -8,7 +8,7 @@
  *  rest             0 now   3 (was 2)           the last record stands at the batch's last offset, as clients expect
  * ```
  */
-import { DelayProblem } from '../base/delay-problem.ts'
+import { DelayProblem } from '../base/domain/delay-problem.ts'
 import { baseTimestampOf, recordCountOf } from '../record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../record/record-parts.ts'
 import { RecordError } from '../record/records.ts'

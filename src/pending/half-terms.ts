@@ -8,7 +8,7 @@
  *
  * Both names together are the own id of the message's row: so a transaction is prepared once in a partition, and lists name it.
  */
-import { DelayProblem } from '../base/delay-problem.ts'
+import { DelayProblem } from '../base/domain/delay-problem.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
 import { isSchedule, type Terms } from './schedule.ts'

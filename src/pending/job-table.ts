@@ -2,7 +2,7 @@
  * The additional columns of rows that are jobs: 31 bytes for each job, and the name of each tube once. The text of
  * own ids is kept apart.
  */
-import { Numbered } from '../base/numbered.ts'
+import { Numbered } from '../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { OwnIds } from './own-ids.ts'
 

@@ -11,7 +11,7 @@
  * ```
  * Numbers are little-endian, as processors have them. Both ways go in pieces: a million rows at once would stop all else on the thread for a second.
  */
-import { decode, encode } from '../base/msgpack.ts'
+import { decode, encode } from '../base/encoding/msgpack.ts'
 import { type JobArrays, jobArrayBytes, type JobTable } from './job-table.ts'
 import { PendingStore } from './store.ts'
 import { type RowColumns, type Rows, RowState } from './rows.ts'

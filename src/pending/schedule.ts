@@ -11,9 +11,9 @@
  *
  * Other names that begin with `ringmq-delay` or `ringmq-deliver` are refused: a misspelt header would deliver the message at once.
  */
-import { delayLevels } from '../base/delay-levels.ts'
-import { DelayProblem } from '../base/delay-problem.ts'
-import { parseDuration, timeMsMin } from '../base/units.ts'
+import { delayLevels } from '../base/domain/delay-levels.ts'
+import { DelayProblem } from '../base/domain/delay-problem.ts'
+import { parseDuration, timeMsMin } from '../base/text/units.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
 

@@ -8,7 +8,7 @@
  *  put in a transaction   makes rows that are `open`, until the marker: it lets them wait for their time, or removes them
  * ```
  */
-import { PendingStatus } from '../base/pending-status.ts'
+import { PendingStatus } from '../base/domain/pending-status.ts'
 import { ControlType } from '../record/control-types.ts'
 import { controlTypeOf, hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'
 import { baseOffsetOf, batchBytesOf, isControl, isTransactional, leaderEpochOf, nextOffsetOf, producerIdOf } from '../record/record-batch.ts'

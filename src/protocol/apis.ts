@@ -1,5 +1,5 @@
 /** All APIs, by key, that we can read and write. Which of them a broker offers is decided by who routes them. */
-import { ownApiKey } from '../base/metrics.ts'
+import { ownApiKey } from '../base/metrics/metrics.ts'
 import type { AnyApi } from './api.ts'
 import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './apis/add-partitions-to-txn.ts'

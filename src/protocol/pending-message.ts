@@ -20,7 +20,7 @@ export const messagesAsked = {
   })
 }
 
-/** `state`: see `PendingStatus` of base/pending-status.ts. */
+/** `state`: see `PendingStatus` of base/domain/pending-status.ts. */
 export const pendingMessage = {
   errorCode: int16().or(0),
   offset: int64().or(-1),

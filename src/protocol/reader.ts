@@ -4,7 +4,7 @@
  *
  * Strings are decoded; byte fields are views of the input, valid as long as the input is.
  */
-import { readText } from '../base/short-text.ts'
+import { readText } from '../base/text/short-text.ts'
 import { ProtocolError } from './protocol-error.ts'
 
 /**

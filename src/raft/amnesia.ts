@@ -14,7 +14,7 @@
  *
  * Who votes may itself be forgotten, or long over: whom the controller means to be in the group counts as well.
  */
-import type { MemberId } from '../base/ids.ts'
+import type { MemberId } from '../base/domain/ids.ts'
 import { type Configuration, hasQuorum, votersOnly } from './configuration.ts'
 import { isLonger, type LogEnd } from './log-end.ts'
 

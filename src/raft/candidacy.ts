@@ -3,7 +3,7 @@
  * long as its term is the present one, also when the timeout has ended and the first is being asked again: where disks are slow,
  * votes come late.
  */
-import type { MemberId, Term } from '../base/ids.ts'
+import type { MemberId, Term } from '../base/domain/ids.ts'
 import { type Configuration, hasQuorum, isVoter, membersOf } from './configuration.ts'
 import type { PreVoted, Voted } from './messages.ts'
 import type { Raft } from './raft.ts'

@@ -1,5 +1,5 @@
 /** Who is in a Raft group, and when they agree. Joint consensus: while `outgoing` is not empty, both sets must agree on everything. */
-import type { MemberId } from '../base/ids.ts'
+import type { MemberId } from '../base/domain/ids.ts'
 
 export interface Configuration {
   readonly voters: readonly MemberId[]

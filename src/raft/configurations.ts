@@ -2,7 +2,7 @@
  * The configurations of a group as its log has them. The newest one counts as soon as it is in the log, committed or not;
  * when the log is cut, the one before it counts again. So those from the newest committed one on are kept.
  */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import { assert } from '../base/assert.ts'
 import type { Configuration } from './configuration.ts'
 

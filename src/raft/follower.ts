@@ -7,7 +7,7 @@
  *            [ committed ]      [ acknowledged when durable ][ of an older leader, perhaps to be cut ]
  * ```
  */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import type { AppendEntries, Heartbeat, ResetLog } from './messages.ts'
 import type { Raft } from './raft.ts'
 import { nobody } from './configuration.ts'

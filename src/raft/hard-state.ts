@@ -1,7 +1,7 @@
 /**
  * What a member must never forget: its term, and its vote in it. Whatever depends on their being on disk waits here until they are.
  */
-import type { MemberId, Term } from '../base/ids.ts'
+import type { MemberId, Term } from '../base/domain/ids.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftPort } from './ports.ts'
 

@@ -1,6 +1,6 @@
 /** Append messages to one follower that it has not acknowledged: how many, and how many bytes. Both are bounded, so a slow follower costs bounded memory. */
 import { assert } from '../base/assert.ts'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 
 /** The most that may be allowed; what is allowed is a power of two. */
 const messagesMax = 256

@@ -15,7 +15,7 @@
  *
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
-import type { MemberId } from '../base/ids.ts'
+import type { MemberId } from '../base/domain/ids.ts'
 import { type Configuration, isJoint, nobody } from './configuration.ts'
 import type { Leader } from './leader.ts'
 import type { Raft } from './raft.ts'

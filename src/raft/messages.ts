@@ -2,7 +2,7 @@
  * What the members of a Raft group tell each other. Every message may be lost, doubled, late or out of order: `term` and the
  * receiver's own log decide what it is worth. Offsets are Raft indexes; an end is exclusive.
  */
-import type { MemberId, Offset, Term } from '../base/ids.ts'
+import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 
 interface Between {
   readonly from: MemberId

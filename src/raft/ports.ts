@@ -1,5 +1,5 @@
 /** What the Raft machine needs of whoever runs it: a view of the log, and somewhere for its effects to go. */
-import type { MemberId, Offset, Term } from '../base/ids.ts'
+import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { Configuration } from './configuration.ts'
 import type { RaftMessage } from './messages.ts'
 

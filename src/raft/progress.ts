@@ -10,7 +10,7 @@
  * probe: one empty message at a time asks whether the logs agree at `next`. replicate: batches follow each other without waiting,
  * within {@link Inflights}. reset: the member was told to begin anew where the leader's log begins.
  */
-import type { MemberId, Offset } from '../base/ids.ts'
+import type { MemberId, Offset } from '../base/domain/ids.ts'
 import { Inflights } from './inflights.ts'
 import type { RaftLimits } from './raft.ts'
 

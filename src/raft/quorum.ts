@@ -1,6 +1,6 @@
 /** What a set of voters has agreed on, computed from what each of them holds. */
 import { assert } from '../base/assert.ts'
-import type { MemberId, Offset } from '../base/ids.ts'
+import type { MemberId, Offset } from '../base/domain/ids.ts'
 import { type Configuration, isJoint } from './configuration.ts'
 
 /** Returns the end below which a majority of `ends` holds everything. 1 to 7 of them, any order, left unmodified. */

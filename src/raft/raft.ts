@@ -16,7 +16,7 @@
  * Source: Ongaro and Ousterhout 2014; Ongaro 2014 (pre-vote 9.6, transfer 3.10, read index 6.4, joint consensus 4.3, campaigns of who is removed 4.2.2).
  */
 import { assert } from '../base/assert.ts'
-import type { MemberId, Offset, Term } from '../base/ids.ts'
+import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
 import { Candidacy } from './candidacy.ts'
 import { isJoint, isOnlyVoter, isVoter, membersOf, nobody } from './configuration.ts'
 import type { Configurations } from './configurations.ts'

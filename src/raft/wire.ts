@@ -18,7 +18,7 @@
  * What was read is whole and in range, or nothing was read: bytes from another machine may be anything.
  */
 import { assert } from '../base/assert.ts'
-import type { RaftGroupKey, MemberId, Offset, Term } from '../base/ids.ts'
+import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { AppendEntries, RaftMessage } from './messages.ts'
 
 const Code = {

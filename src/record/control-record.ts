@@ -8,7 +8,7 @@
  * | 100 | MessagePack {voters, outgoing, learners, generation?}: who is in the Raft group from here on |
  * | 101 | MessagePack {offset}: records below are deleted |
  */
-import { decode, encode } from '../base/msgpack.ts'
+import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from './record-batch.ts'
 import { buildBatch, readRecords } from './records.ts'

@@ -1,5 +1,5 @@
 /** Puts a header before records that were written one behind the other. */
-import { crc32c } from '../base/crc32c.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { batchMagic, batchPrefixBytes } from './record-batch.ts'
 
 export interface BatchHeader {

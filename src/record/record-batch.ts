@@ -10,7 +10,7 @@
  * Everything here works on (bytes, position) and allocates nothing, except {@link validateBatch}, which needs one view for the
  * checksum. An int64 outside the safe integers reads as NaN, which no comparison lets pass.
  */
-import { crc32c } from '../base/crc32c.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 
 export const batchHeaderBytes = 61
 /** Bytes before the part that `batchLength` counts. */

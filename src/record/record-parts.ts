@@ -6,7 +6,7 @@
  *  kept             0       3 (was 2)           the last record stands at the batch's last offset, as clients expect
  * ```
  */
-import { crc32c } from '../base/crc32c.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { batchHeaderBytes, batchPrefixBytes, isTransactional, lastOffsetDeltaOf } from './record-batch.ts'
 import { RecordError } from './records.ts'
 import { varintLength, writeVarint } from './varint.ts'

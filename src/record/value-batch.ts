@@ -2,7 +2,7 @@
  * Puts values into one batch as they come, each in a record that has nothing else: what {@link buildBatch} makes of them, without an object
  * or an array for each. Its memory is used again for the next batch.
  */
-import { crc32c } from '../base/crc32c.ts'
+import { crc32c } from '../base/encoding/crc32c.ts'
 import { batchHeaderBytes, batchPrefixBytes } from './record-batch.ts'
 import { frameBatch } from './records.ts'
 import { varintLength, writeVarint } from './varint.ts'

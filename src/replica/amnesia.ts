@@ -3,7 +3,7 @@
  * the disk does not take are written again, as long as they are true.
  */
 import type { Effect, Message } from '../base/effect.ts'
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import type { AmnesiaBegun, AmnesiaOver, LogAstray } from './amnesia-notes.ts'
 import type { Outbox } from '../runtime/actor.ts'
 

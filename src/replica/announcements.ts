@@ -1,5 +1,5 @@
 /** What a leader tells the controller: that it leads, and how its group is; once in each term, and whenever that has changed. */
-import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/ids.ts'
+import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 import type { LeaderElected } from './placement-messages.ts'

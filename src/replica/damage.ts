@@ -1,5 +1,5 @@
 /** Damaged batches that a replica meets: a leader in its own files, a follower in what the leader sends. It reports them, and a leader looks for a way around. */
-import type { MemberId, Offset } from '../base/ids.ts'
+import type { MemberId, Offset } from '../base/domain/ids.ts'
 import type { AppendEntries } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
 

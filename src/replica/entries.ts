@@ -1,5 +1,5 @@
 /** The batches of `append-entries` messages: read for one that lags; and as they come from another broker, whole, and checked before anything is done with them. */
-import type { Offset, Term } from '../base/ids.ts'
+import type { Offset, Term } from '../base/domain/ids.ts'
 import type { ReadPlan } from '../log/log.ts'
 import type { ReadThrottle, ThrottledRead } from '../log/read-throttle.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'

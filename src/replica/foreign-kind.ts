@@ -1,6 +1,6 @@
 /** Says of a kind of message what other brokers may send as one: each field is looked at before anything is believed. */
 import type { Message } from '../base/effect.ts'
-import { type Guard, objectOf } from '../base/guards.ts'
+import { type Guard, objectOf } from '../base/encoding/guards.ts'
 import type { ForeignKind } from './link-messages.ts'
 
 type Fields<M extends Message> = Omit<M, 'kind' | 'replyTo' | 'correlation'>

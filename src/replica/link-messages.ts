@@ -1,6 +1,6 @@
 /** What is said to and by the links to other brokers: one actor on each thread. */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/domain/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
 import type { Reply, Request } from '../runtime/actor.ts'
 

@@ -3,8 +3,8 @@
  * still be taken back.
  */
 import { assert } from '../base/assert.ts'
-import type { Offset } from '../base/ids.ts'
-import { decode, encode } from '../base/msgpack.ts'
+import type { Offset } from '../base/domain/ids.ts'
+import { decode, encode } from '../base/encoding/msgpack.ts'
 import { batchHeaderBytes, isControl, nextOffsetOf, recordCountOf } from '../record/record-batch.ts'
 import { readRecords } from '../record/records.ts'
 import type { Outbox } from '../runtime/actor.ts'

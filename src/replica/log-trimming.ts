@@ -8,7 +8,7 @@
  * ```
  * The second case follows a burst, weeks of light use, a state that has shrunk, or an earlier version's large segment.
  */
-import type { Offset } from '../base/ids.ts'
+import type { Offset } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 

@@ -1,5 +1,5 @@
 /** What a replica is made of, and what it tells whoever made it. */
-import type { ActorId, RaftGroupKey, MemberId } from '../base/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId } from '../base/domain/ids.ts'
 import type { Chance } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
 import type { RaftLimits, RaftTiming } from '../raft/raft.ts'

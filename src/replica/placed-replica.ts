@@ -24,7 +24,7 @@
  * An actor with a {@link StateMachineHost} calls that in place of the replica, and its `follow` in {@link PlacedOwner.advanced}.
  */
 import type { Message } from '../base/effect.ts'
-import type { MemberId } from '../base/ids.ts'
+import type { MemberId } from '../base/domain/ids.ts'
 import type { Actor, Outbox, Request } from '../runtime/actor.ts'
 import { Announcements, type AnnouncementsOptions } from './announcements.ts'
 import { HeldRequests } from './held-requests.ts'

@@ -1,6 +1,6 @@
 /** What the controller of a broker and the placed replicas there say to each other: who is to be in a partition's group, who is to lead it, who does. */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/ids.ts'
+import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/domain/ids.ts'
 
 /** To the controller of its broker, from a replica that starts: what it was made from may be of long ago. Answered with what is meant now. */
 export interface PartitionStarted extends Message {

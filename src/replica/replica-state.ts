@@ -2,8 +2,8 @@
  * What is derived from a group's log besides the log itself: who is in the group, and the state of whoever owns the replica. It
  * is rebuilt when the log is opened, from the newest snapshot and the batches behind it.
  */
-import { decode, encode } from '../base/msgpack.ts'
-import type { MemberId, Offset } from '../base/ids.ts'
+import { decode, encode } from '../base/encoding/msgpack.ts'
+import type { MemberId, Offset } from '../base/domain/ids.ts'
 import type { LogReplay } from '../log/log.ts'
 import type { Configuration } from '../raft/configuration.ts'
 import { type ConfigurationEntry, Configurations } from '../raft/configurations.ts'

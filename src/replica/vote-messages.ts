@@ -1,6 +1,6 @@
 /** What the keeper of Raft votes understands and answers. */
 import type { Reply, Request } from '../runtime/actor.ts'
-import type { RaftGroupKey, MemberId, Term } from '../base/ids.ts'
+import type { RaftGroupKey, MemberId, Term } from '../base/domain/ids.ts'
 
 /** Asks what was last made durable for a group. Answered with {@link VoteRead}. */
 export interface ReadVote extends Request {

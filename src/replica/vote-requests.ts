@@ -1,6 +1,6 @@
 /** What a replica asks of the votes: what was durable when it started, and then to save each new term and vote. It asks until there is an answer. */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, Term } from '../base/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, Term } from '../base/domain/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { ReadVote, SaveVote, VoteSaved } from './vote-messages.ts'
 

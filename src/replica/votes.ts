@@ -4,7 +4,7 @@
  * Votes of deleted topics are dropped, as their ids never return. Those of partitions that moved away stay.
  */
 import type { Message, Post } from '../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/domain/ids.ts'
 import { isDiskFull } from '../disk/disk.ts'
 import type { HardStateStore } from '../disk/hard-state-store.ts'
 import { nobody } from '../raft/configuration.ts'

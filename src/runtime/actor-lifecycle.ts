@@ -1,7 +1,7 @@
 /** Starts, crashes, restarts, moves and ends of one thread's actors. */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Actor, Undeliverable } from './actor.ts'
 import { type ActorContext, type Cell, Unstartable } from './cell.ts'
 import { ActorState, stateOf, versionOf, type Placement } from './placement.ts'

@@ -19,7 +19,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { type Actor, isReply, turnEnd, undeliverable, type Request, type TimerId, type Undeliverable } from './actor.ts'
 import { Asks } from './asks.ts'
 import { Cell, type ActorFactory, type CellHost } from './cell.ts'

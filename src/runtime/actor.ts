@@ -3,7 +3,7 @@
  * Inside `receive` there is no await, no clock, no chance and no I/O: effects leave through the outbox and come back as messages.
  */
 import type { Effect, EffectSink, Message } from '../base/effect.ts'
-import type { ActorId } from '../base/ids.ts'
+import type { ActorId } from '../base/domain/ids.ts'
 
 export { type Message }
 

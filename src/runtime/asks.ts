@@ -7,7 +7,7 @@
  * the earliest that was ever set has come, all open requests are looked at, and the next look is at the earliest of them.
  */
 import { assert } from '../base/assert.ts'
-import type { ActorId } from '../base/ids.ts'
+import type { ActorId } from '../base/domain/ids.ts'
 import { isOlderVersion, threadOf, versionOf, type Place } from './placement.ts'
 
 export type AskEnd = (asker: ActorId, correlation: number) => void

@@ -1,6 +1,6 @@
 /** What the actor system keeps for one actor: the actor itself across its incarnations, its mailbox, and the outbox it sees. */
 import type { Effect, Message, Post } from '../base/effect.ts'
-import type { ActorId } from '../base/ids.ts'
+import type { ActorId } from '../base/domain/ids.ts'
 import type { Actor, Outbox, TimerId } from './actor.ts'
 import { Mailbox } from './mailbox.ts'
 import { ActorState } from './placement.ts'

@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
-import { decode, encode } from '../base/msgpack.ts'
+import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { Memory } from './ring.ts'
 
 export const messagePackCode = 0

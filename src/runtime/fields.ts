@@ -1,5 +1,5 @@
 /** For codecs of messages with texts and lists in them. */
-import { readText, writeText } from '../base/short-text.ts'
+import { readText, writeText } from '../base/text/short-text.ts'
 import type { Memory } from './ring.ts'
 
 /** What {@link Fields.putText} takes. */

@@ -3,7 +3,7 @@
  * to are borrowed), and go out in their order once the actor runs again. Bounded; what does not fit is refused.
  */
 import type { Message } from '../base/effect.ts'
-import type { ActorId } from '../base/ids.ts'
+import type { ActorId } from '../base/domain/ids.ts'
 import type { Codecs } from './codec.ts'
 
 export interface HeldFrame {

@@ -7,7 +7,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Codecs } from './codec.ts'
 import { ringDoorbell } from './doorbell.ts'
 import { Mailbox } from './mailbox.ts'

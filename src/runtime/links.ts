@@ -5,7 +5,7 @@
  * published something, and only links that have sent something are published. Decision 1 has the races of the flag.
  */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Codecs } from './codec.ts'
 import { Link, type LinkEnds, type LinkLimits } from './link.ts'
 import { mailWord } from './thread-words.ts'

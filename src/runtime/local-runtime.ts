@@ -1,5 +1,5 @@
 /** A program and all its actors on this thread, without workers: for embedding, tests and simulation. */
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorSystem } from './actor-system.ts'
 import { ActorNames } from './actor-names.ts'
 import { Codecs } from './codec.ts'

@@ -1,5 +1,5 @@
 /** What a reactor thread runs: the seam between the runtime, which knows no actor, and the broker, which knows them all. */
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Actor } from './actor.ts'
 import type { ActorSystem } from './actor-system.ts'
 import type { ActorContext } from './cell.ts'

@@ -1,5 +1,5 @@
 /** The shared memory between the threads: words for each, and a ring for each ordered pair. */
-import type { ThreadIndex } from '../base/ids.ts'
+import type { ThreadIndex } from '../base/domain/ids.ts'
 import type { LinkEnds } from './link.ts'
 import { createRing } from './ring.ts'
 import { createThreadWords } from './thread-words.ts'

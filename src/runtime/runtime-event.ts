@@ -1,5 +1,5 @@
 /** What happens to actors and threads that somebody should hear about: the one source of the runtime's log lines and counters. */
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 
 export type RuntimeEvent =
   | { readonly kind: 'actor-running', readonly actor: ActorId, readonly attempt: number }

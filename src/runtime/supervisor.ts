@@ -8,7 +8,7 @@
  */
 import type { ResourceLimits } from 'node:worker_threads'
 import { systemClock } from '../base/clock.ts'
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorNames } from './actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from './placement.ts'
 import type { ActorSpec, Placer } from './program.ts'

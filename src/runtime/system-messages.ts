@@ -1,6 +1,6 @@
 /** What the actor systems of a broker's threads tell each other. */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Undeliverable } from './actor.ts'
 import { ActorState } from './placement.ts'
 

@@ -1,5 +1,5 @@
 /** What an actor system can be told, and what it tells of itself. */
-import type { ThreadIndex } from '../base/ids.ts'
+import type { ThreadIndex } from '../base/domain/ids.ts'
 import type { Codecs } from './codec.ts'
 import type { LinkEnds } from './link.ts'
 import type { Placement } from './placement.ts'

@@ -1,6 +1,6 @@
 /** Looks whether the threads' beats go on, and how much memory the process has. */
 import { systemClock } from '../base/clock.ts'
-import { residentBytes } from '../base/resident-memory.ts'
+import { residentBytes } from '../base/metrics/resident-memory.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { Thread } from './thread.ts'
 

@@ -1,5 +1,5 @@
 /** Who asked for the end of this turn. The thread's network actor is told last, so that it writes what the others answer at their turn's end. */
-import type { ThreadIndex } from '../base/ids.ts'
+import type { ThreadIndex } from '../base/domain/ids.ts'
 import type { Cell } from './cell.ts'
 
 export class TurnEnds {

@@ -1,8 +1,8 @@
 /** The lag of consumer groups on the metrics pages of brokers. */
 import t, { type Test } from 'tap'
-import { groupsTopic } from '../../src/base/internal-topics.ts'
-import { Cluster } from '../../src/client/cluster.ts'
-import { GroupAdmin } from '../../src/client/group-admin.ts'
+import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { GroupAdmin } from '../../src/client/admin/group-admin.ts'
 import type { Broker } from '../../src/index.ts'
 import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { joinGroup } from '../../src/protocol/apis/join-group.ts'

@@ -1,7 +1,7 @@
 /** Half messages at the protocol's level, in a broker that runs: who gets what when, and what a decision is worth. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/error-code.ts'
-import { PendingStatus } from '../../src/base/pending-status.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { PendingStatus } from '../../src/base/domain/pending-status.ts'
 import { startBroker } from '../../src/index.ts'
 import { check, commit, half, prepare, rollBack, states } from './halves.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

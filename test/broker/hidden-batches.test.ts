@@ -1,6 +1,6 @@
 /** What clients are told of a log whose end only brokers read. Delayed messages are such batches until they are due. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/error-code.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
 import { baseOffsetOf, nextOffsetOf } from '../../src/record/record-batch.ts'

@@ -1,6 +1,6 @@
 /** Newer producers name no partitions: the first batch makes a partition part of the transaction, and each transaction has an epoch of its own. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/error-code.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { describeProducers } from '../../src/protocol/apis/describe-producers.ts'
 import { endTxn } from '../../src/protocol/apis/end-txn.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'

@@ -6,7 +6,7 @@ import type { MetadataRecord } from '../../src/actors/controller/metadata/record
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { ReplicaState, type DerivedState } from '../../src/replica/replica-state.ts'
-import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { type MetadataOpening, openMetadata, type OpenedMetadata } from '../../src/broker/metadata-opening.ts'

@@ -1,6 +1,6 @@
 /** What clients must not ask of a consumer group, over a socket: each gets the protocol's error, and the group stays as it was. */
 import t, { type Test } from 'tap'
-import { ErrorCode, errorName } from '../../src/base/error-code.ts'
+import { ErrorCode, errorName } from '../../src/base/domain/error-code.ts'
 import { describeGroups } from '../../src/protocol/apis/describe-groups.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { heartbeat } from '../../src/protocol/apis/heartbeat.ts'

@@ -1,5 +1,5 @@
 /** Short words for what most tests at the protocol's level do. */
-import { ErrorCode } from '../../src/base/error-code.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'

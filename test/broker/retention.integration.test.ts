@@ -1,6 +1,6 @@
 /** Retention at the protocol's level: what is deleted, and what clients are told. Slow: the broker looks every half minute. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/error-code.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
 

@@ -1,6 +1,6 @@
 /** When the job queue or a coordinator counts as stalled. */
 import t from 'tap'
-import { silentLogger } from '../../src/base/logger.ts'
+import { silentLogger } from '../../src/base/logging/logger.ts'
 import { loadBytesPerCheck, type Service, stalledChecksMin, StallWatch } from '../../src/broker/stall-watch.ts'
 
 interface Facts { role: string, isServing: boolean, appliedEnd: number, logEndOffset: number, bytes: number }

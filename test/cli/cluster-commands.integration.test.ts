@@ -1,7 +1,7 @@
 /** The cluster commands before a broker whose controller is played by the test. Only a few run as processes of their own: the others take less time here. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import { ErrorCode } from '../../src/base/error-code.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { type AnyMessage, brokerImage, clusterImage, NetworkKit, partitionImage, topic } from '../net/kafka/network-kit.ts'
 import { type Output, runHere } from './in-process.ts'

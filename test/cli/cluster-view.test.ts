@@ -1,6 +1,6 @@
 import t from 'tap'
-import { statusAsText } from '../../src/cli/cluster-view.ts'
-import type { ClusterStatus, Placed } from '../../src/client/cluster-admin.ts'
+import { statusAsText } from '../../src/cli/cluster/cluster-view.ts'
+import type { ClusterStatus, Placed } from '../../src/client/admin/cluster-admin.ts'
 
 const status = { clusterId: 'c', controllerId: 1, term: 1, highWatermark: 5, featureLevel: 2, brokers: [], voters: [], observers: [] } as unknown as ClusterStatus
 const placed = (topic: string, internal: boolean, leader: number): Placed => ({ topic, partition: 0, internal, replicas: [1, 2], leader, inSync: [1] })

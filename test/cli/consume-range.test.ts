@@ -1,6 +1,6 @@
 /** Where `consume` begins and ends, and which messages it takes. */
 import t from 'tap'
-import { keyPartition } from '../../src/base/murmur2.ts'
+import { keyPartition } from '../../src/base/encoding/murmur2.ts'
 import { RingMQ } from '../../src/index.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import { append, batchOf, createTopic } from '../broker/requests.ts'

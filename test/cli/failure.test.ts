@@ -1,9 +1,9 @@
 import t from 'tap'
-import { ConfigError } from '../../src/base/config.ts'
+import { ConfigError } from '../../src/base/config/config.ts'
 import { CliError, describeFailure, exitCode } from '../../src/cli/failure.ts'
-import { BrokerError } from '../../src/client/broker-error.ts'
-import { ConnectionError } from '../../src/client/connection-error.ts'
-import { invalidArgument } from '../../src/client/error.ts'
+import { BrokerError } from '../../src/client/errors/broker-error.ts'
+import { ConnectionError } from '../../src/client/errors/connection-error.ts'
+import { invalidArgument } from '../../src/client/errors/error.ts'
 
 const place = { brokers: ['a:1', 'b:2'], topic: 'demo', timeoutMs: 5000 }
 

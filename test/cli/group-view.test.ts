@@ -1,7 +1,7 @@
 import t from 'tap'
-import type { Group } from '../../src/client/group-admin.ts'
-import type { GroupLag } from '../../src/client/group-lag.ts'
-import { changesAsText, groupAsText, groupsAsText } from '../../src/cli/group-view.ts'
+import type { Group } from '../../src/client/admin/group-admin.ts'
+import type { GroupLag } from '../../src/client/admin/group-lag.ts'
+import { changesAsText, groupAsText, groupsAsText } from '../../src/cli/group/group-view.ts'
 
 const coordinator = { id: 1, host: 'localhost', port: 9092 }
 /** Characters that a terminal prints, tables included, and line ends. */

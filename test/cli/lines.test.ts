@@ -1,6 +1,6 @@
 import fc from '../properties.ts'
 import t from 'tap'
-import { LineSplitter } from '../../src/cli/lines.ts'
+import { LineSplitter } from '../../src/cli/terminal/lines.ts'
 
 /** The slow way: all at once. A last line without its \n is a line; nothing after the last \n is none. */
 function slowLines (bytes: Buffer): string[] {

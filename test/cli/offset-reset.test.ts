@@ -1,5 +1,5 @@
 import t from 'tap'
-import { parseTarget, parseTopic, planReset, type Target, type TargetFlags } from '../../src/cli/offset-reset.ts'
+import { parseTarget, parseTopic, planReset, type Target, type TargetFlags } from '../../src/cli/group/offset-reset.ts'
 
 const now = Date.parse('2026-01-01T00:00:00Z')
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { showProgress } from '../../src/cli/progress.ts'
+import { showProgress } from '../../src/cli/terminal/progress.ts'
 
 t.test('the bar changes no setting of the terminal, so that a command may end anyhow', async t => {
   const isTTY = t.intercept(process.stderr, 'isTTY', { value: true })

@@ -1,7 +1,7 @@
 /** Plans for brokers that come and go, against what any good plan has. */
 import fc from '../properties.ts'
 import t from 'tap'
-import { type Assignment, type Move, planAdd, type PlanBroker, planDrain, PlanError } from '../../src/cli/reassignment-plan.ts'
+import { type Assignment, type Move, planAdd, type PlanBroker, planDrain, PlanError } from '../../src/cli/cluster/reassignment-plan.ts'
 
 interface Cluster { readonly brokers: readonly PlanBroker[], readonly assignments: readonly Assignment[] }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { parseMoment, parseSpan, spanAsText } from '../../src/cli/times.ts'
+import { parseMoment, parseSpan, spanAsText } from '../../src/cli/terminal/times.ts'
 
 t.test('spans have their two largest units', async t => {
   const cases: ReadonlyArray<[ms: number, text: string]> = [

@@ -1,6 +1,6 @@
 /** `ringmq transactions` and `ringmq consume --committed`, with transactions that the test keeps open. */
 import t, { type Test } from 'tap'
-import { TransactionAdmin } from '../../src/client/transaction-admin.ts'
+import { TransactionAdmin } from '../../src/client/admin/transaction-admin.ts'
 import { type Producer, RingMQ } from '../../src/index.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import { createTopic } from '../broker/requests.ts'

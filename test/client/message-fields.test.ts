@@ -1,8 +1,8 @@
 /** What the fields of a message do in each call that sends, and producers with serializers. */
 import t, { type Test } from 'tap'
-import { Cluster } from '../../src/client/cluster.ts'
-import { PartitionChoice } from '../../src/client/partition-choice.ts'
-import { messagesIn, readBatches } from '../../src/client/topic-reader.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { PartitionChoice } from '../../src/client/producer/partitioner.ts'
+import { messagesIn, readBatches } from '../../src/client/reader/topic-reader.ts'
 import { parseAddress } from '../../src/base/address.ts'
 import { type Broker, type ConsumedMessage, RingMQ } from '../../src/index.ts'
 import { openNumbers } from './consumer-kit.ts'

@@ -1,7 +1,7 @@
 /** Plausible mistakes in calls, and endings that are no failures: what the program is told about them. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { producerSettings } from '../../src/client/producer-options.ts'
+import { producerSettings } from '../../src/client/producer/producer-options.ts'
 import { RingMQ } from '../../src/index.ts'
 import { JobQueue, MemoryStorage, Task } from '../../src/jobs/index.ts'
 import { until } from '../until.ts'

@@ -1,7 +1,7 @@
 /** Options that programs bring along from Go-Queue: none is unknown, and none is ignored in silence. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { clusterAt } from '../../src/client/cluster-at.ts'
+import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { RingMQ } from '../../src/index.ts'
 
 /** By type, as that program's documents name them. */

@@ -1,10 +1,10 @@
 /** What tests of transactions share: topics as consumers of committed messages see them, and clusters that offer the older kind. */
 import type { Test } from 'tap'
 import { parseAddress } from '../../src/base/address.ts'
-import { Cluster } from '../../src/client/cluster.ts'
-import { Connection } from '../../src/client/connection.ts'
-import type { Isolation } from '../../src/client/isolation.ts'
-import { type FetchedBatches, messagesIn, readBatches } from '../../src/client/topic-reader.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { Connection } from '../../src/client/cluster/connection.ts'
+import type { Isolation } from '../../src/client/reader/isolation.ts'
+import { type FetchedBatches, messagesIn, readBatches } from '../../src/client/reader/topic-reader.ts'
 import { batchBytesOf, codecOf, isControl } from '../../src/record/record-batch.ts'
 
 export interface FoundRecord {

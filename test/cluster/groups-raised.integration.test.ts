@@ -1,6 +1,6 @@
 /** A cluster whose consumer groups were in memory is raised to the level that keeps them in a log, while clients work: no offset is lost. */
 import t from 'tap'
-import { groupsTopic } from '../../src/base/internal-topics.ts'
+import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { Cluster } from './cluster.ts'
 import { ClusterClient } from './cluster-client.ts'

@@ -3,7 +3,7 @@
  * as they were, to whoever leads now. Several may be under way. Now and then it tempts the cluster: with a batch whose checksum
  * is wrong, which must never be stored, and with one that was acknowledged already, which must not be stored again.
  */
-import { ErrorCode, errorName, isRetriable } from '../../src/base/error-code.ts'
+import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
 import type { Chance } from '../../src/base/prng.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'

@@ -1,6 +1,6 @@
 /** The same with a real etcd: its JSON gateway, leases that end, restarts, silence. */
 import t from 'tap'
-import { brokerConfig } from '../../src/base/config.ts'
+import { brokerConfig } from '../../src/base/config/config.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { openDiscovery } from '../../src/discovery/discovery.ts'
 import { EtcdClient } from '../../src/discovery/etcd-client.ts'

@@ -1,9 +1,9 @@
 /** What a broker is by its folder and its settings, addresses, and what may come from others. */
 import t from 'tap'
 import { formatAddress, parseAddress } from '../../src/base/address.ts'
-import { brokerConfig, ConfigError } from '../../src/base/config.ts'
-import { ErrorCode } from '../../src/base/error-code.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { brokerConfig, ConfigError } from '../../src/base/config/config.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { silentLogger } from '../../src/base/logging/logger.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { readDiscovered, readJoinAnswer, readJoinRequest } from '../../src/discovery/answers.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
@@ -12,7 +12,7 @@ import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import type { PeerCalls } from '../../src/discovery/peer-calls.ts'
 import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
-import type { MemberId, NodeId } from '../../src/base/ids.ts'
+import type { MemberId, NodeId } from '../../src/base/domain/ids.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 // A busy machine is no failure.

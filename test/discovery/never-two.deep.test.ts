@@ -4,7 +4,7 @@
  * many.
  */
 import t from 'tap'
-import { decode } from '../../src/base/msgpack.ts'
+import { decode } from '../../src/base/encoding/msgpack.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import type { DirectoryIdentity } from '../../src/disk/data-directory.ts'
 import type { FaultyDisk } from '../disk/faulty-disk.ts'

@@ -1,8 +1,8 @@
 /** Founding over real sockets: the same frames and ports as in a cluster of machines. */
 import t from 'tap'
-import { brokerConfig } from '../../src/base/config.ts'
-import type { MemberId, NodeId } from '../../src/base/ids.ts'
-import { silentLogger } from '../../src/base/logger.ts'
+import { brokerConfig } from '../../src/base/config/config.ts'
+import type { MemberId, NodeId } from '../../src/base/domain/ids.ts'
+import { silentLogger } from '../../src/base/logging/logger.ts'
 import { cryptoChance, seededChance } from '../../src/base/prng.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { discoveredOf, joinedOf, type Membership } from '../../src/discovery/membership.ts'

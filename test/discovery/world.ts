@@ -3,10 +3,10 @@
  * is slow, loses what it carries, and delivers answers of those who are dead by then. A cluster's controller is played by a table.
  */
 import { formatAddress, type HostPort, parseAddress } from '../../src/base/address.ts'
-import { brokerConfig, type BrokerConfig } from '../../src/base/config.ts'
-import type { Logger } from '../../src/base/logger.ts'
-import { ErrorCode } from '../../src/base/error-code.ts'
-import { decode, encode } from '../../src/base/msgpack.ts'
+import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
+import type { Logger } from '../../src/base/logging/logger.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import { seededChance, type Chance } from '../../src/base/prng.ts'
 import { readJoinRequest } from '../../src/discovery/answers.ts'
 import type { EtcdCluster } from '../../src/discovery/etcd-cluster.ts'

@@ -1,6 +1,6 @@
 /** What a start makes of terms and votes that the process before it had not made durable. */
 import t from 'tap'
-import type { Term } from '../../src/base/ids.ts'
+import type { Term } from '../../src/base/domain/ids.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { type DiskOperation, FaultyDisk } from './faulty-disk.ts'

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import type { HostPort } from '../../src/base/address.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
-import { ErrorCode } from '../../src/base/error-code.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
 import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'

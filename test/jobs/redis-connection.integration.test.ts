@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { inspect, promisify } from 'node:util'
 import t, { type Test } from 'tap'
-import type { RingMQError } from '../../src/client/error.ts'
+import type { RingMQError } from '../../src/client/errors/error.ts'
 import { RedisStorage, type RedisStorageOptions } from '../../src/jobs/redis-storage.ts'
 import { blockEventLoop, OutageProxy } from '../client/outage-kit.ts'
 import { freePort } from '../ports.ts'

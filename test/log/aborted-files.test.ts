@@ -1,6 +1,6 @@
 /** Files that say what aborted transactions left in closed segments: written, loaded, lost, damaged, and removed. */
 import t from 'tap'
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { ControlType } from '../../src/record/control-types.ts'

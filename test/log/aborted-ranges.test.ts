@@ -1,6 +1,6 @@
 /** Readers of committed messages: they get all that was committed below the end that they are given, and nothing of what was aborted. */
 import t from 'tap'
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import type { AbortedRange } from '../../src/log/aborted-range.ts'
 import { AbortedRanges } from '../../src/log/aborted-ranges.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { seededChance } from '../../src/base/prng.ts'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { writeChecked } from '../../src/disk/checked-file.ts'
 import { LeaderEpochs } from '../../src/log/leader-epochs.ts'

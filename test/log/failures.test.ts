@@ -2,7 +2,7 @@
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
 import { seededChance } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { StateSnapshots } from '../../src/log/state-snapshots.ts'
 import { offsetName, offsetOfName } from '../../src/log/segment.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'

@@ -1,7 +1,7 @@
 /** What followers get out of the append memory, against a plain list of batches; and what is lent from it, which must not change. */
 import t from 'tap'
 import fc from '../properties.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { Appender } from '../../src/log/appender.ts'
 import { type Block, type BlockHolder, BlockPool } from '../../src/log/block-pool.ts'
 import { stamp } from '../../src/record/record-batch.ts'

@@ -1,6 +1,6 @@
 /** What only brokers read stands among the clients' batches: clients get past it, and never get it. */
 import t from 'tap'
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { findTimestamp } from '../../src/log/timestamp-search.ts'

@@ -1,7 +1,7 @@
 /** The small structures of a log against plain models. */
 import t from 'tap'
 import fc from '../properties.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { IoQuota } from '../../src/disk/io-quota.ts'
 import { LeaderEpochs } from '../../src/log/leader-epochs.ts'
 import { OffsetIndex } from '../../src/log/offset-index.ts'

@@ -1,6 +1,6 @@
 /** Drives a log as its actor would: effects run after the call that handed them out, completions come back as messages. */
 import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig, type LogEvent, type LogMessage, type LogReplay, type ReadPlan } from '../../src/log/log.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
 import { seededChance } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { type DiskOperation, FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from './kit.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import fc from '../properties.ts'
 import { seededChance } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import type { FlushMode } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'

@@ -1,7 +1,7 @@
 /** Reads at every offset and size, from memory, from files, and by time. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { scanFile } from '../../src/log/scan.ts'
 import type { Disk } from '../../src/disk/disk.ts'

@@ -1,7 +1,7 @@
 /** What opening a log makes of files that a crash, a bad disk or a full one left behind. */
 import t from 'tap'
 import { seededChance } from '../../src/base/prng.ts'
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../src/log/log.ts'

@@ -1,7 +1,7 @@
 /** A log that begins anew at another offset, as a follower's does that is too far behind: with work under way, and with a disk that fails or dies at any moment. */
 import t, { type Test } from 'tap'
 import { seededChance } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import type { FlushMode, LogConfig } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'

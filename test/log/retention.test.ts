@@ -1,7 +1,7 @@
 /** Retention by time where what producers say of it cannot be relied on. Files are as old as the disk's clock says. */
 import t, { type Test } from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { defaultLogConfig, Log } from '../../src/log/log.ts'
 import { type Expired, isDue } from '../../src/log/retention.ts'

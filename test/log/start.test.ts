@@ -1,7 +1,7 @@
 /** Where a log starts for its readers, and where its files begin: what stands between is for other replicas, and for its owner's state. */
 import t from 'tap'
 import { seededChance } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { findTimestamp } from '../../src/log/timestamp-search.ts'
 import { baseOffsetOf } from '../../src/record/record-batch.ts'

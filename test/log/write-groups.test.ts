@@ -2,7 +2,7 @@
 import t from 'tap'
 import { seededChance } from '../../src/base/prng.ts'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Offset, Term } from '../../src/base/ids.ts'
+import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { Appender, groupBytesMax } from '../../src/log/appender.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { defaultLogConfig, Log } from '../../src/log/log.ts'

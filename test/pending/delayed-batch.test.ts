@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { DelayProblem } from '../../src/base/delay-problem.ts'
+import { DelayProblem } from '../../src/base/domain/delay-problem.ts'
 import { isBody, writeRecord } from '../../src/pending/body.ts'
 import { DelayedBatch, mayDelay } from '../../src/pending/delayed-batch.ts'
 import { EntryCursor, EntryWriter } from '../../src/pending/entries.ts'

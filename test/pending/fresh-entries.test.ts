@@ -1,7 +1,7 @@
 /** A store that is given what was appended has the rows of one that reads the log, whatever becomes of the log meanwhile. */
 import t from 'tap'
-import type { Offset } from '../../src/base/ids.ts'
-import { PendingStatus } from '../../src/base/pending-status.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
+import { PendingStatus } from '../../src/base/domain/pending-status.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { joinedFlag } from '../../src/pending/entries.ts'
 import { FreshEntries } from '../../src/pending/fresh-entries.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { DelayProblem } from '../../src/base/delay-problem.ts'
+import { DelayProblem } from '../../src/base/domain/delay-problem.ts'
 import { Header } from '../../src/pending/header.ts'
 import { HalfTerms, producerGroupOf } from '../../src/pending/half-terms.ts'
 

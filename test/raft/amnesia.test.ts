@@ -3,7 +3,7 @@
  * or that only they still have.
  */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/ids.ts'
+import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import { isJoint, votersOnly } from '../../src/raft/configuration.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type Member, textsOf } from './kit.ts'

@@ -1,7 +1,7 @@
 /** Sections 5.1, 5.2 and 5.4.1 of the Raft paper (Ongaro and Ousterhout 2014), and 9.6 and 6.2 of Ongaro's thesis: who leads. */
 import t from 'tap'
 import { seededChance } from '../../src/base/prng.ts'
-import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type GroupOptions, type HardState, type Member } from './kit.ts'
 

@@ -1,6 +1,6 @@
 /** Logs that take no batches because their disks are full: others lead; if there are none, somebody does for those who read, until there is room. */
 import t from 'tap'
-import type { MemberId, Term } from '../../src/base/ids.ts'
+import type { MemberId, Term } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type Member, shapeOf, textsOf } from './kit.ts'
 

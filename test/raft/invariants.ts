@@ -1,5 +1,5 @@
 /** What must hold of a group whatever happens to it: section 5 of the Raft paper, figure 3, and what an acknowledgement promises. */
-import type { MemberId } from '../../src/base/ids.ts'
+import type { MemberId } from '../../src/base/domain/ids.ts'
 import { type Configuration, hasQuorum, isVoter } from '../../src/raft/configuration.ts'
 import type { Member } from './kit.ts'
 import type { Batch } from './memory-log.ts'

@@ -1,6 +1,6 @@
 /** Members of a Raft group on logs in memory, and a bag with the messages between them. Nothing happens by itself: tests say what is durable and what arrives. */
 import { assert } from '../../src/base/assert.ts'
-import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { type Configuration, nobody, votersOnly } from '../../src/raft/configuration.ts'
 import { type ConfigurationEntry, Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'

@@ -1,6 +1,6 @@
 /** Sections 3.10 (transfer) and 6.4 (read index) of Ongaro's thesis; groups that sleep and wake; voters that have forgotten. */
 import t from 'tap'
-import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { isJoint } from '../../src/raft/configuration.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type Member } from './kit.ts'

@@ -1,6 +1,6 @@
 /** Section 6 of the Raft paper and chapter 4 of Ongaro's thesis: groups change their members, by learners and joint consensus. */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/ids.ts'
+import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
 import { Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'

@@ -1,6 +1,6 @@
 /** Raft messages of all kinds, for whoever carries them. */
 import fc from '../properties.ts'
-import type { RaftGroupKey } from '../../src/base/ids.ts'
+import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 
 const member = fc.integer({ min: 1, max: 0x7fffffff })

@@ -4,7 +4,7 @@
  * written down as text and gets a number, and so does each message: a state of the group is a few numbers, and what a command
  * does to a member is computed once, however many states of the group it is part of.
  */
-import type { MemberId, Offset } from '../../src/base/ids.ts'
+import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { check, type Memory, nothing, see, type Seen } from './invariants.ts'
 import { Group, type Member } from './kit.ts'

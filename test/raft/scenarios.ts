@@ -1,6 +1,6 @@
 /** Where the model begins, and what may happen from there: each shows some part of the machine within few steps. */
 import { assert } from '../../src/base/assert.ts'
-import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { type GroupOptions, Group, type Machine } from './kit.ts'
 import { check, type Memory, nothing, see } from './invariants.ts'
 import { makeBatch } from './memory-log.ts'

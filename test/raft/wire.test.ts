@@ -1,7 +1,7 @@
 import fc from '../properties.ts'
 import t from 'tap'
 import { peersCodecs } from '../../src/replica/link-codec.ts'
-import type { RaftGroupKey } from '../../src/base/ids.ts'
+import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import type { AppendEntries, RaftMessage } from '../../src/raft/messages.ts'
 import { groupKeyBytes, raftMessageBytes, readGroupKey, readRaftMessage, writeGroupKey, writeRaftMessage } from '../../src/raft/wire.ts'

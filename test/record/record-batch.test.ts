@@ -5,7 +5,7 @@ import {
   lastOffsetDeltaOf, leaderEpochOf, magicOf, maxTimestampOf, nextOffsetOf, producerEpochOf, producerIdOf, recordCountOf, stamp, validateBatch, validateStoredBatch
 } from '../../src/record/record-batch.ts'
 import { buildBatch, encodeRecords, frameBatch, readRecords, RecordError } from '../../src/record/records.ts'
-import { crc32c } from '../../src/base/crc32c.ts'
+import { crc32c } from '../../src/base/encoding/crc32c.ts'
 
 t.test('crc32c of the standard check string, at once and in pieces', async t => {
   const bytes = new TextEncoder().encode('123456789')

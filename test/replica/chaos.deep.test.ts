@@ -4,7 +4,7 @@
  * CHAOS_RUNS=500 so many, CHAOS_DEEDS=100 makes each longer.
  */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/ids.ts'
+import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import { type Chance, seededChance } from '../../src/base/prng.ts'
 import { testSeeds } from '../seeds.ts'
 import type { Node } from './kit.ts'

@@ -1,6 +1,6 @@
 /** Replicas whose disks fail, fill up or forget: they step back, recover, and help to elect nobody whom they should not. */
 import t from 'tap'
-import type { MemberId } from '../../src/base/ids.ts'
+import type { MemberId } from '../../src/base/domain/ids.ts'
 import { segmentPath } from '../../src/log/segment.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'

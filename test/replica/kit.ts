@@ -3,7 +3,7 @@
  * as bytes, and lose, double or delay them as a test says. Which actor owns the replica is for the test to choose.
  */
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId } from '../../src/base/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId } from '../../src/base/domain/ids.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'

@@ -1,7 +1,7 @@
 /** What is committed of a log is applied, and each who waits for that is told once. */
 import t from 'tap'
-import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
-import { decode, encode } from '../../src/base/msgpack.ts'
+import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import { configurationBatch } from '../../src/record/control-record.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'

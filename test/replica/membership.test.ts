@@ -1,6 +1,6 @@
 /** Groups that change who they are, and who leads them: over restarts, and when retention takes the batches that said so. */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/ids.ts'
+import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
 

@@ -2,7 +2,7 @@
  * Decisions whose entries go through a log: it commits them when the test says so, or never, and another coordinator takes over with what is
  * committed. The successor's table is the one of a replica that has read everything as bytes.
  */
-import { decode, encode } from '../../src/base/msgpack.ts'
+import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import type { Decided, StateMachine } from '../../src/replica/log-entries.ts'
 import type { Decisions } from '../../src/replica/state-machine.ts'
 import type { Outbox } from '../../src/runtime/actor.ts'

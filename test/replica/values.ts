@@ -1,7 +1,7 @@
 /** The plainest owner of a replica: it appends values, derives the list of them from the log, and watches that nothing committed is ever another. */
 import type { Message } from '../../src/base/effect.ts'
-import type { Offset } from '../../src/base/ids.ts'
-import { decode, encode } from '../../src/base/msgpack.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
+import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import type { DerivedState } from '../../src/replica/replica-state.ts'
 import type { Replica, ReplicaMessage, ReplicaOwner } from '../../src/replica/replica.ts'
 import { baseOffsetOf, batchHeaderBytes, isControl, recordCountOf } from '../../src/record/record-batch.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
 import type { Actor, Outbox, Request } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
 import { ActorState, Placement } from '../../src/runtime/placement.ts'

@@ -1,7 +1,7 @@
 /** Two systems with a ring each way: what is too large for it harms nobody. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
 import type { Actor } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
 import { createPlacement, Placement } from '../../src/runtime/placement.ts'

@@ -1,7 +1,7 @@
 /** The links of three threads, stepped by hand: who is woken, and that no frame is left in a ring unnoticed. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
 import { Links } from '../../src/runtime/links.ts'
 import { RingMesh } from '../../src/runtime/ring-mesh.ts'

@@ -1,7 +1,7 @@
 /** The runtime's small data structures against plain slow models. */
 import fc from '../properties.ts'
 import t from 'tap'
-import type { ActorId } from '../../src/base/ids.ts'
+import type { ActorId } from '../../src/base/domain/ids.ts'
 import { ActorNames } from '../../src/runtime/actor-names.ts'
 import { Asks } from '../../src/runtime/asks.ts'
 import { DeadlineHeap } from '../../src/runtime/deadline-heap.ts'

@@ -1,6 +1,6 @@
 /** Sets the product's limits and intervals as a run's shape says. */
 import { retentionPace } from '../../src/actors/partition/upkeep.ts'
-import { groupsTopic, transactionsTopic } from '../../src/base/internal-topics.ts'
+import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'

@@ -3,9 +3,9 @@
  * own program (src/broker/reactor.ts) with this world's ports in place of the system's.
  */
 import { formatAddress } from '../../src/base/address.ts'
-import { brokerConfig, type BrokerConfig } from '../../src/base/config.ts'
-import { createMetrics } from '../../src/base/metrics.ts'
-import { createTopicMetrics } from '../../src/base/topic-metrics.ts'
+import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
+import { createMetrics } from '../../src/base/metrics/metrics.ts'
+import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
 import type { Chance } from '../../src/base/prng.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'

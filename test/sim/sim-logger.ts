@@ -1,6 +1,6 @@
 /** A broker's log lines: into the trace; those that tell of a defect end the run. */
 import { AssertionError } from '../../src/base/assert.ts'
-import type { LogOutput, Logger } from '../../src/base/logger.ts'
+import type { LogOutput, Logger } from '../../src/base/logging/logger.ts'
 import type { World } from './world.ts'
 
 type Fields = Readonly<Record<string, unknown>>

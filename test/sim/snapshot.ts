@@ -1,5 +1,5 @@
 /** Reads what a replica's snapshot says: see src/replica/replica-state.ts and src/actors/partition/partition-state.ts. */
-import { decode } from '../../src/base/msgpack.ts'
+import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
 
 type GroupSnapshot = readonly [form: string, entries: readonly ConfigurationEntry[], owner: Uint8Array]

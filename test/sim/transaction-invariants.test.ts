@@ -1,7 +1,7 @@
 /** The invariants about transactions, each shown what must not be. */
 import t from 'tap'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
-import { encode } from '../../src/base/msgpack.ts'
+import { encode } from '../../src/base/encoding/msgpack.ts'
 import type { Log } from '../../src/log/log.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'

@@ -1,5 +1,5 @@
 /** The transactions of a log by plain rules: what each replica's own view of them is compared with. */
-import { decode } from '../../src/base/msgpack.ts'
+import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { Entry } from './group-view.ts'
 import { ownerIn } from './snapshot.ts'
 

@@ -2,7 +2,7 @@
  * Sees what every replica does, at the moment it does it: wraps the few methods through which a log grows and a replica changes,
  * tells the invariants, and takes the wrapping off again. Costs nothing where nothing changes, and the product nothing at all.
  */
-import type { Offset } from '../../src/base/ids.ts'
+import type { Offset } from '../../src/base/domain/ids.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/log/log.ts'

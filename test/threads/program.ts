@@ -1,6 +1,6 @@
 /** What the threads of these tests run: actors that flood, echo, spin and eat memory, and a board on which they say how far they are. */
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/ids.ts'
+import type { ActorId } from '../../src/base/domain/ids.ts'
 import { seededChance, type Chance } from '../../src/base/prng.ts'
 import type { Actor, Outbox, Reply, Request } from '../../src/runtime/actor.ts'
 import type { MessageCodec } from '../../src/runtime/codec.ts'

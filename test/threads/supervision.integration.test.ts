@@ -1,7 +1,7 @@
 /** Threads and actors that break: the others keep answering, and what broke comes back. */
 import { EventEmitter, once } from 'node:events'
 import t, { type Test } from 'tap'
-import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
 import { Supervisor, type SupervisorOptions } from '../../src/runtime/supervisor.ts'
 import { until } from '../until.ts'

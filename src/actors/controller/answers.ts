@@ -1,6 +1,6 @@
 /** Where an answer goes, and what an answer is that says no to everything that was asked. */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { MemberId, Term, TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { MemberId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import {
   noNode, type AllocateProducerId, type AlterConfigs, type AssignSlots, type AlterReassignments, type ControllerReply, type CreateInternalTopic, type CreatePartitions, type CreateTopics, type DeleteTopics,

@@ -2,8 +2,8 @@
  * Who created partitions and waits until this broker knows a leader for each: then its clients can be told where to write. The
  * partitions are there already, so a wait that takes too long ends with that word, and undoes nothing.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ActiveRequest, Answer, PlainReply } from './answers.ts'
 import type { MetadataState } from './metadata/state.ts'

@@ -2,7 +2,7 @@
  * Reads of the metadata as they are at this moment, for everything on this broker that must not go by an old state of them. The active
  * controller is asked once at a time: who comes meanwhile shares the next question, as this one may be answered with a moment before his.
  */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ActiveRequest, Answer } from './answers.ts'
 import type { MetadataRead, ReadMetadata } from './messages.ts'

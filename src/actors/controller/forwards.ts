@@ -3,8 +3,8 @@
  * costs its asker a retriable error and nothing else. An answer waits until this broker has replayed what it tells of: who
  * created a topic through it finds that topic here.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { MemberId, Offset } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { MemberId, Offset } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { refusal, type ActiveRequest, type Answer, type PlainReply } from './answers.ts'
 import type { Forward, ForwardAnswered } from './peer-messages.ts'

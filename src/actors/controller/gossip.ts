@@ -2,7 +2,7 @@
  * Tells all other brokers who leads the partitions that this one leads: what is new at the end of each turn, everything when a broker
  * comes up, and a part of it every second, so that a word that was lost on the way is missed for half a minute at most.
  */
-import type { ActorId, MemberId } from '../../base/ids.ts'
+import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { LeadersTold } from './peer-messages.ts'
 import type { LeadersTable, LeaderWord } from './leaders-table.ts'

@@ -12,8 +12,8 @@
  * the partition was lost on the way, nobody runs them, and the topic is made anew. If this broker itself is gone, the active controller
  * makes it anew (`LostGroups`).
  */
-import type { ActorId, MemberId } from '../../base/ids.ts'
-import { groupsTopic, isClosed } from '../../base/internal-topics.ts'
+import type { ActorId, MemberId } from '../../base/domain/ids.ts'
+import { groupsTopic, isClosed } from '../../base/domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { HandOverGroups } from '../groups/messages.ts'
 import type { LeadersTable } from './leaders-table.ts'

@@ -1,5 +1,5 @@
 /** The cluster as network actors see it: metadata, leaders and what runs here, put together by node instead of by member. */
-import type { ActorId, MemberId, NodeId, TopicId } from '../../base/ids.ts'
+import type { ActorId, MemberId, NodeId, TopicId } from '../../base/domain/ids.ts'
 import type { Leadership, LeadersTable } from './leaders-table.ts'
 import { noNode, type BrokerImage, type BrokerRegistration, type ClusterImage, type PartitionImage, type TopicImage } from './messages.ts'
 import type { Members } from './metadata/record.ts'

@@ -3,7 +3,7 @@
  * what is lost on the way is said again a while later. Words may come late, twice or in any order: the newer term wins, and within
  * a term the later word of its only leader.
  */
-import type { MemberId, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
+import type { MemberId, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
 import { sameMembers, type Members } from './metadata/record.ts'
 
 export interface Leadership {

@@ -15,8 +15,8 @@
  * metadata is committed; and only if it is still not wanted by all of that, its files go.
  */
 import type { Message } from '../../base/effect.ts'
-import { type ActorId, groupOf, type RaftGroupKey, type MemberId, type PartitionIndex, type TopicId } from '../../base/ids.ts'
-import { groupsTopic, isInternal } from '../../base/internal-topics.ts'
+import { type ActorId, groupOf, type RaftGroupKey, type MemberId, type PartitionIndex, type TopicId } from '../../base/domain/ids.ts'
+import { groupsTopic, isInternal } from '../../base/domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { announceLeader, type PartitionAssigned } from '../../replica/placement-messages.ts'
 import type { RaftGroupsChanged } from '../../replica/link-messages.ts'

@@ -1,8 +1,8 @@
 /** What the controller understands and answers, and the image of the cluster's metadata that every thread holds. */
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
-import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/ids.ts'
-import type { SlotTable } from '../../base/message-slots.ts'
+import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
+import type { SlotTable } from '../../base/domain/message-slots.ts'
 
 /** How a request ended. */
 export interface Outcome {

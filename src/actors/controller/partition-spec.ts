@@ -1,5 +1,5 @@
 /** What it takes to run a replica of a partition; travels from the controller to the thread that runs it. */
-import type { MemberId, PartitionIndex, TopicId } from '../../base/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 
 export interface PartitionSpec {
   readonly topicId: TopicId

@@ -1,5 +1,5 @@
 /** Where the other brokers are reached: what the links of all threads are told, and whoever joins. */
-import type { ActorId, MemberId } from '../../base/ids.ts'
+import type { ActorId, MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress, PeersChanged } from '../../replica/link-messages.ts'
 import type { MetadataRecord } from './metadata/record.ts'

@@ -1,6 +1,6 @@
 /** What controllers of different brokers tell each other, as the body of `controller-out` and `controller-in`. Every one may be lost, late or doubled. */
 import type { Message } from '../../base/effect.ts'
-import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
+import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
 import type { LeaderWord } from './leaders-table.ts'
 
 /** A request that came to a controller which is not the active one. Answered with {@link ForwardAnswered}. */

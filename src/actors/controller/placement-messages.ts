@@ -1,6 +1,6 @@
 /** What the controller hears of the partition actors that it has placed, stopped and removed. */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 
 /** The supervisor's answer to a placement that the controller asked for; actors in the order of the partitions that it asked for. */
 export interface PartitionsPlaced extends Message {

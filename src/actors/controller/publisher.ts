@@ -2,7 +2,7 @@
  * Keeps the network actors' copies of the metadata current. A change is published at the end of the turn, as many come together, or just
  * before the answer to who asked for it.
  */
-import type { ActorId, TopicId } from '../../base/ids.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { topicImage, type ImageSources } from './image.ts'
 import type { ClusterImage, MetadataChanged, MetadataImage, MetadataReplaced, SubscribeMetadata, TopicImage } from './messages.ts'

@@ -1,7 +1,7 @@
 /** How brokers get their numbers: a node id for each `node_id`, once and for ever, and a member id for each data folder of it. */
 import { hostPattern } from '../../base/address.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import type { MemberId, NodeId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { MemberId, NodeId } from '../../base/domain/ids.ts'
 import { noNode, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'

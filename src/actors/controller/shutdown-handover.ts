@@ -3,7 +3,7 @@
  * and again until nothing is left that somebody else could lead, or the time is up: it stops then all the same.
  */
 import type { Message } from '../../base/effect.ts'
-import type { MemberId } from '../../base/ids.ts'
+import type { MemberId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { LeadersTable, LeaderWord } from './leaders-table.ts'
 import { noActor, type BrokerLeaving, type BrokerLeft } from './messages.ts'

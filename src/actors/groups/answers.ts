@@ -1,5 +1,5 @@
 /** How answers leave: at once, or once what they tell of is committed; and what those to JoinGroup and SyncGroup say unless told otherwise. */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import { type Message, type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'
 import { type Caller, noBytes } from './member.ts'
 import type { Joined, Synced } from './messages.ts'

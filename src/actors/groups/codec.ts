@@ -1,5 +1,5 @@
 /** How commits of offsets and heartbeats look in a ring. All other messages about groups are rare, or mostly bytes: they travel as MessagePack. */
-import type { ActorId, TopicId } from '../../base/ids.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from './messages.ts'

@@ -2,7 +2,7 @@
  * What one group has committed: an offset for each partition. A coordinator keeps up to a million of them, so a topic's are numbers in one
  * array, three for each partition, by ascending partition; metadata, which few clients use, lies beside it.
  */
-import type { TopicId } from '../../base/ids.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
 import type { Usage } from './budget.ts'

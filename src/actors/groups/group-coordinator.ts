@@ -10,9 +10,9 @@
  * A new one is made for each time that its replica leads: nothing that an earlier one took for true gets into it.
  */
 import { unreachable } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { decode, encode } from '../../base/msgpack.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { decode, encode } from '../../base/encoding/msgpack.ts'
 import { type Chance, uuidHex } from '../../base/prng.ts'
 import { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'

@@ -2,7 +2,7 @@
  * What the log of a partition of `__consumer_offsets` holds: all about groups that must outlive their coordinator. Plain data, stored as
  * MessagePack; the format is for ever. Topics are named by id, moments are milliseconds since 1970.
  */
-import type { TopicId } from '../../base/ids.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 
 /** A new generation before its assignment, a group that became empty, or a static member's new process in its old place. */
 export interface GroupChanged {

@@ -14,7 +14,7 @@
  * holds back what the group tells, and all that comes for it, until they are committed.
  */
 import { assert } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'
 import { type Answers, caller, joined, refuse, refuseJoin, refuseSync, synced } from './answers.ts'
 import type { Usage } from './budget.ts'

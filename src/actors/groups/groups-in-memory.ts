@@ -3,9 +3,9 @@
  * partitions of `__consumer_offsets`: this coordinator ends then, and each group goes on there with its offsets and members, as after any change
  * of the coordinator.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { groupPartition } from '../../base/group-partition.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { groupPartition } from '../../base/domain/group-partition.ts'
 import { MemoryDecisions } from '../../replica/memory-decisions.ts'
 import { type Actor, type Message, type Outbox, type Reply, type Request, undeliverable } from '../../runtime/actor.ts'
 import type { CommittedOffsets } from './committed-offsets.ts'

@@ -1,5 +1,5 @@
 /** One member of a group: what it told about itself, what it was assigned, and what it waits for. */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
 import type { SavedMember } from './group-entry.ts'
 import type { JoinGroup } from './messages.ts'

@@ -1,6 +1,6 @@
 /** Who is in a group: its members, the static ones by their instance id, the newcomers that know their id only, and the leader. */
 import { assert } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
 import type { Usage } from './budget.ts'
 import type { Joined, JoinGroup } from './messages.ts'

@@ -4,7 +4,7 @@
  * are borrowed: the coordinator copies what it keeps. Byte fields of an answer belong to the coordinator and never change.
  * `errorCode` is a number of `ErrorCode`, 0 for none. Topics are named by id: a name may pass to another topic.
  */
-import type { ActorId, TopicId } from '../../base/ids.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { CheckTopics, ForgetTopic } from '../../replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'

@@ -2,7 +2,7 @@
  * Which offsets nobody needs any more: those of topics that the group no longer reads, some time after the last commit there. Members name
  * topics, the table has ids: the controller is asked for the names in between.
  */
-import type { TopicId } from '../../base/ids.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'
 import type { GroupTable, TableGroup } from './group-table.ts'
 import { topicsRead } from './subscription.ts'

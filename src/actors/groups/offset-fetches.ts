@@ -2,8 +2,8 @@
  * Fetches of committed offsets. Whoever asks may go on with the work of a consumer whose transaction is ending: an offset that the transaction
  * has pending is waited for, as most clients cannot ask again.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'

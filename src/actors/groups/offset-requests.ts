@@ -2,8 +2,8 @@
  * Commits and deletions of offsets. What they change is answered once it is committed; they do not wait for one another. The order
  * in which they were decided is that of the log, also beside what changes the group.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import { refuse } from './answers.ts'

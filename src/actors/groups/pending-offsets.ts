@@ -9,7 +9,7 @@
  * What was put into the log last counts, whichever transaction ends first. Transactions are told apart by their numbers, so that a marker which
  * comes late ends none but its own.
  */
-import type { TopicId } from '../../base/ids.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import type { OpenTransactions } from '../participants/outcomes.ts'
 import type { Usage } from './budget.ts'
 import type { OffsetsEnded, OffsetsPending, OffsetsSaved, SavedOffset } from './group-entry.ts'

@@ -9,8 +9,8 @@
  * The group judges after the yes, in the turn that decides: a rebalance in between gives the member's partitions to others, who have read the
  * older offsets.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox, Question, Reply } from '../../runtime/actor.ts'

@@ -7,10 +7,10 @@
  *    +--> no job is ready: waits in its tubes until one is, its time is up, or it is told to end
  * ```
  */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/ids.ts'
-import { NumberMap } from '../../base/number-map.ts'
+import type { Offset } from '../../base/domain/ids.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'

@@ -1,5 +1,5 @@
 /** How putting, reserving and ending a job look in a ring. All other messages about jobs are rare: they travel as MessagePack. */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import type { ClaimJobs, FinishJob, JobDone, JobsClaimed, JobsPut, PutJobs } from './messages.ts'

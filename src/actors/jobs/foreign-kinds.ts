@@ -1,8 +1,8 @@
 /** What other brokers may ask the leader of `__jobs`, and what it answers, field by field: none of it is believed before it was looked at. */
 import {
   type Guard, integerOf, isAmount, isBoolean, isBytes, listOf, objectOf, oneOf, optional
-} from '../../base/guards.ts'
-import type { ActorId } from '../../base/ids.ts'
+} from '../../base/encoding/guards.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import { foreignKind as kind } from '../../replica/foreign-kind.ts'
 import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
 import { ownIdBytesMax, ttrMsMax } from './messages.ts'

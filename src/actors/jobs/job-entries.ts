@@ -1,6 +1,6 @@
 /** What a leader writes about jobs: all of a turn together, in a batch for each kind of entry. A job with an entry under way is busy until the store has taken that in. */
-import type { Offset } from '../../base/ids.ts'
-import { PendingStatus } from '../../base/pending-status.ts'
+import type { Offset } from '../../base/domain/ids.ts'
+import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { bodyHeadBytes, finishBody } from '../../pending/body.ts'
 import { Changed, EntryWriter, type JobColumns } from '../../pending/entries.ts'
 import type { Rows } from '../../pending/rows.ts'

@@ -11,9 +11,9 @@
  * ```
  * Only deadlines are in memory alone. The rules and the sequences of events behind them: docs/guides/jobs.md.
  */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/ids.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { featureRange } from '../../base/versions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'

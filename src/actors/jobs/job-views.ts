@@ -1,5 +1,5 @@
 /** What can be seen of jobs and tubes. */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { createdMsOf } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'

@@ -5,7 +5,7 @@
  * A *token* stands for one reservation of one or more jobs, and is chosen by who asks: a new one for each, unique among all brokers and their
  * runs. Only who names it ends the reservation.
  */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 
 export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'

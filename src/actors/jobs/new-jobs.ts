@@ -4,8 +4,8 @@
  * So a `put` with an own id can be asked again. Whether there is such a job is said only when no entry about it is under way, and when this
  * replica leads for certain: the job may have ended under another leader.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { Offset } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'

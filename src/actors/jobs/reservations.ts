@@ -1,6 +1,6 @@
 /** Which jobs workers have, and until when. Deadlines are in memory alone: a new leader gives each reservation its whole time again. */
-import { Heap, type HeapItem } from '../../base/heap.ts'
-import { NumberMap } from '../../base/number-map.ts'
+import { Heap, type HeapItem } from '../../base/collections/heap.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
 
 export interface Reservation extends HeapItem {
   readonly row: number

@@ -8,8 +8,8 @@
  * ```
  * One function puts a job where its row says that it belongs. Jobs with an entry under way stand in no order: nobody picks them.
  */
-import { Heap, type HeapItem } from '../../base/heap.ts'
-import { Numbered } from '../../base/numbered.ts'
+import { Heap, type HeapItem } from '../../base/collections/heap.ts'
+import { Numbered } from '../../base/collections/numbered.ts'
 import type { JobTable } from '../../pending/job-table.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
 import { copied, Places, RowHeap, type RowOrder } from './row-heap.ts'

@@ -1,5 +1,5 @@
 /** Requests that have no answer yet. */
-import { NumberMap } from '../../base/number-map.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
 import type { Request } from '../../runtime/actor.ts'
 
 export class Unanswered<R extends Request> {

@@ -8,9 +8,9 @@
  *                                   --> some did not answer: asked again another time
  * ```
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { transactionsTopic } from '../../base/internal-topics.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { transactionsTopic } from '../../base/domain/internal-topics.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { OutcomeKnown } from '../transactions/messages.ts'

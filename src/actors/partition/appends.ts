@@ -8,8 +8,8 @@
  *                                            Joins: ask its coordinator
  * ```
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId, Offset } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId, Offset } from '../../base/domain/ids.ts'
 import {
   BatchFault, baseSequenceOf, isTransactional, lastOffsetDeltaOf, producerEpochOf, producerIdOf, validateBatch
 } from '../../record/record-batch.ts'

@@ -11,7 +11,7 @@
  *  compressed    the first batch, later one in 64     every batch
  * ```
  */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { Codec, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import {
   BatchFault, baseSequenceOf, baseTimestampOf, batchHeaderBytes, codecOf, hasProducer, isControl, isLogAppendTime, isPlain,

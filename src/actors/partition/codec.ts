@@ -3,8 +3,8 @@
  * Numbers are little-endian (what the machine does); offsets and positions are float64, exact for safe integers.
  */
 import type { MessageCodec } from '../../runtime/codec.ts'
-import type { DelayProblem } from '../../base/delay-problem.ts'
-import type { ActorId, Offset, Term } from '../../base/ids.ts'
+import type { DelayProblem } from '../../base/domain/delay-problem.ts'
+import type { ActorId, Offset, Term } from '../../base/domain/ids.ts'
 import { type AbortedRange, noneAborted } from '../../log/aborted-range.ts'
 import type { Append, Appended, Fetch, Fetched, Unwatch } from './messages.ts'
 

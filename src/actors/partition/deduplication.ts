@@ -23,7 +23,7 @@
  * | the batch cannot be opened, or unpacks to too much | It is stored as it came, and its messages are not remembered. |
  */
 import { Header } from '../../pending/header.ts'
-import { hash128 } from '../../base/murmur3.ts'
+import { hash128 } from '../../base/encoding/murmur3.ts'
 import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import { repeatedBatch } from '../../record/hidden-batch.ts'
 import { baseTimestampOf, batchHeaderBytes, codecOf, hasProducer, isTransactional, lastOffsetDeltaOf, maxTimestampOf, recordCountOf } from '../../record/record-batch.ts'

@@ -1,5 +1,5 @@
 /** Fetches, and questions about epochs: answered at once, when there is something to read, or when it is certain that this leads. */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ConfirmedRefusals } from './confirmed-refusals.ts'
 import { FetchWaiters } from './fetch-waiters.ts'

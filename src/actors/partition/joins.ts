@@ -11,8 +11,8 @@
  * The answer may be older than what the log has learned meanwhile. So it counts only in the term of the question, which ends with
  * {@link Joins.deposed}, and if no marker of the same transaction, or of a later one, stands here by then.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
 import { producerEpochOf, producerIdOf } from '../../record/record-batch.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Replica } from '../../replica/replica.ts'

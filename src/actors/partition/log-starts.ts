@@ -2,7 +2,7 @@
  * Where the log is to start, as its control batches say. Derived from the log like the producers, so that a replica which restarts
  * between such a batch and the word of its commit moves its start all the same.
  */
-import type { Offset } from '../../base/ids.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 
 /** Such batches that are not committed; with one more the oldest is forgotten, whose work the next one does too. */
 const pendingMax = 1000

@@ -3,8 +3,8 @@
  * those that were lost. A marker is taken whenever the log takes anything: limits for clients' batches must not keep readers waiting for the
  * end of a transaction.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import { type Marker, markerBatch } from '../../record/transaction-marker.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'

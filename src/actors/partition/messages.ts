@@ -2,8 +2,8 @@
 import { undeliverable, type Message, type Reply, type Request } from '../../runtime/actor.ts'
 import type { LogConfig, ReadPlan } from '../../log/log.ts'
 import type { TimestampPlan } from '../../log/timestamp-search.ts'
-import type { DelayProblem } from '../../base/delay-problem.ts'
-import type { ActorId } from '../../base/ids.ts'
+import type { DelayProblem } from '../../base/domain/delay-problem.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { DedupConfig } from './deduplication.ts'
 import type { HalfPoll, HalfPollEnd, PendingRequest } from './pending-messages.ts'
 

@@ -2,8 +2,8 @@
  * The part of a partition's state that its log's batches make: the producers' sequences, their transactions, the log's start as deletions set it,
  * and by what messages are known that come again.
  */
-import { decode, encode } from '../../base/msgpack.ts'
-import type { Offset } from '../../base/ids.ts'
+import { decode, encode } from '../../base/encoding/msgpack.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { controlRecordOf } from '../../record/control-record.ts'
 import { baseOffsetOf, baseSequenceOf, isControl, isTransactional, lastOffsetDeltaOf, maxTimestampOf, producerEpochOf, producerIdOf } from '../../record/record-batch.ts'
 import { ControlType } from '../../record/control-types.ts'

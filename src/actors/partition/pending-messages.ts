@@ -1,6 +1,6 @@
 /** What a partition is asked about its pending messages: delayed ones, and half messages. */
-import type { PendingStatus } from '../../base/pending-status.ts'
-import type { ActorId } from '../../base/ids.ts'
+import type { PendingStatus } from '../../base/domain/pending-status.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 
 /** Names a message of the partition: by its offset, or with -1 by its own id. */

@@ -3,7 +3,7 @@
  * marker, by which batches and markers of earlier transactions are known. Derived from the log alone, so leader and followers, and a
  * restarted leader, agree on it.
  */
-import { decode, encode } from '../../base/msgpack.ts'
+import { decode, encode } from '../../base/encoding/msgpack.ts'
 import type { DescribedProducer } from './messages.ts'
 
 /** Batches per producer that are recognised when they come again: what clients may have in flight at most. */

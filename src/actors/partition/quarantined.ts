@@ -1,5 +1,5 @@
 /** Stands in for a partition whose log is damaged: it answers every request with a storage error, so that nothing unsound is served. */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Actor, Outbox } from '../../runtime/actor.ts'
 import { isAnswered, type PartitionRequest, refusal } from './messages.ts'
 

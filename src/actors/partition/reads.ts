@@ -1,6 +1,6 @@
 /** What a replica answers about its log to who wants to read: where bytes lie, which offset a moment has, where a term ended. */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { Offset, Term } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Offset, Term } from '../../base/domain/ids.ts'
 import type { ReadPlan } from '../../log/read-plan.ts'
 import type { TimestampPlan } from '../../log/timestamp-search.ts'
 import type { Outbox } from '../../runtime/actor.ts'

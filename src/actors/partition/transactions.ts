@@ -12,7 +12,7 @@
  * A marker counts as soon as it stands in the log, and for good when it is *settled*: committed, and durable here. What was aborted in closed
  * segments goes into their files, see `aborted-filing.ts`.
  */
-import type { Offset } from '../../base/ids.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import type { AbortedRange } from '../../log/aborted-range.ts'
 import { AbortedRanges } from '../../log/aborted-ranges.ts'
 

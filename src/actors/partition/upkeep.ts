@@ -9,7 +9,7 @@
  * Files that were kept for pending messages go in the rounds of upkeep, so that they cannot pile up between two checks.
  */
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/ids.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import type { Log } from '../../log/log.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox } from '../../runtime/actor.ts'

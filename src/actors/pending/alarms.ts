@@ -9,7 +9,7 @@
  * ```
  * The look is an entry of the wheel like any other: so it comes in time also when the date is moved.
  */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import { RowState, type Rows } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages.ts'

@@ -3,8 +3,8 @@
  * told what became of it. Only the leader has such rows, and forgets them with the lead.
  */
 import { assert } from '../../base/assert.ts'
-import { NumberMap } from '../../base/number-map.ts'
-import type { PendingStatus } from '../../base/pending-status.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
+import type { PendingStatus } from '../../base/domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
 /** Called once. `outcome`: how the row ended; undefined: it is still there, and free. */

@@ -10,7 +10,7 @@
  * One round goes once through all rows and empties all the files that {@link planCarry} chose.
  */
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/ids.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { EntryWriter } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'

@@ -9,7 +9,7 @@
  * A row is busy from the moment at which it is picked. Two deliveries are under way at a time, and are appended in the order of their picks.
  */
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/ids.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { createdMsOf, recordBytesMax, writeRecord } from '../../pending/body.ts'
 import { DueQueue } from '../../pending/due-queue.ts'
 import { EntryWriter, joinedFlag } from '../../pending/entries.ts'

@@ -1,6 +1,6 @@
 /** What is said of a row: while it is there, and of what became of it. */
-import { ErrorCode } from '../../base/error-code.ts'
-import { PendingStatus } from '../../base/pending-status.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'

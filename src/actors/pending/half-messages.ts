@@ -9,8 +9,8 @@
  * A check counts when it is handed out: while no producer is there a message waits for one, however long that takes.
  */
 import type { Message } from '../../base/effect.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import type { Offset } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { messageBatch } from '../../pending/body.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { producerGroupOf } from '../../pending/half-terms.ts'

@@ -7,9 +7,9 @@
  * ```
  * What a transaction puts counts from its commit on.
  */
-import { DelayProblem, delayErrorCode } from '../../base/delay-problem.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import type { Offset } from '../../base/ids.ts'
+import { DelayProblem, delayErrorCode } from '../../base/domain/delay-problem.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { DelayedBatch, mayDelay } from '../../pending/delayed-batch.ts'
 import { EntryWriter, joinedFlag, transactionFlag } from '../../pending/entries.ts'
 import { HalfTerms } from '../../pending/half-terms.ts'

@@ -10,9 +10,9 @@
  * began to: what an earlier leader has delivered is never delivered again.
  */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId, Offset } from '../../base/ids.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import { PendingStatus } from '../../base/pending-status.ts'
+import type { ActorId, Offset } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { nextDue } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
 import { PendingStore, type RowsWatcher } from '../../pending/store.ts'

@@ -11,8 +11,8 @@
 import {
   refusal, type HalfList, type HalfListed, type PendingAnswered, type PendingAsk, type PendingList, type PendingListed, type PendingMessage, type PendingRequest, type PendingTotals
 } from '../partition/messages.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import { PendingStatus } from '../../base/pending-status.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { firstDue, firstHalves } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'

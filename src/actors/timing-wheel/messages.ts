@@ -1,5 +1,5 @@
 /** What a thread's timing wheel is told, and tells. All of it stays on the thread: nothing is encoded. */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Request } from '../../runtime/actor.ts'
 

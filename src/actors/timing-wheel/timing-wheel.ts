@@ -2,7 +2,7 @@
  * Tells the actors of its thread when what they have given it is due. One timer serves all of them: an idle thread with a million delayed
  * messages wakes up when the next one is due.
  */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Actor, Outbox, TimerId } from '../../runtime/actor.ts'
 import { TimingWheel } from '../../runtime/timing-wheel.ts'

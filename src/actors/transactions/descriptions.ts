@@ -1,5 +1,5 @@
 /** What is told of transactions to those who do not write in them: operators, and participants that cannot tell how one has ended. */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { DescribedTransaction, ListTransactions, OutcomeKnown, TransactionsListed, TransactionState } from './messages.ts'
 import type { Identity } from './transaction-entry.ts'
 import { isSame } from './identities.ts'

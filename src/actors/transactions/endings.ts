@@ -8,8 +8,8 @@
  * ```
  * The participants that did not take their last question have few questions together: they must not hold up those of others.
  */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId, TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'

@@ -1,6 +1,6 @@
 /** What participants and coordinators of transactions on different brokers may ask each other, field by field: none of it is believed before it was looked at. */
-import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../base/guards.ts'
-import type { TopicId } from '../../base/ids.ts'
+import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../base/encoding/guards.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 import { foreignKind } from '../../replica/foreign-kind.ts'
 import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
 import type { FindOutcome, JoinTransaction, MarkersWritten, OutcomeKnown, TransactionJoined, TransactionMarker, WriteMarkers } from './messages.ts'

@@ -1,6 +1,6 @@
 /** Producer ids that nobody had before, from the controller. One is at hand whenever that can be reached: a transaction that ends may need it at once. */
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { AllocateProducerId, ProducerIdAllocated } from '../controller/messages.ts'
 

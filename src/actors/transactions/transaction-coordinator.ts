@@ -12,8 +12,8 @@
  * A new one is made for each time that its replica leads: nothing that an earlier one took for true gets into it.
  */
 import { unreachable } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import { type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'

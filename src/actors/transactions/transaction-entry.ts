@@ -7,7 +7,7 @@
  *   producer ──▶ joined ──▶ joined ──▶ ending ──▶ (markers in all participants) ──▶ ended, or the next joined
  * ```
  */
-import type { TopicId } from '../../base/ids.ts'
+import type { TopicId } from '../../base/domain/ids.ts'
 
 /** Who writes: the epoch tells a producer from those that had its id before. */
 export interface Identity {

@@ -1,5 +1,5 @@
 /** Log lines about partitions that lose their leader. They are collected, as thousands of partitions can lose it at once. */
-import type { Logger } from '../../base/logger.ts'
+import type { Logger } from '../../base/logging/logger.ts'
 
 const namesMax = 10
 

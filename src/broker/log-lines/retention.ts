@@ -1,6 +1,6 @@
 /** Says what retention deletes: a log line for each topic and look, whatever the number of its partitions, and counters. */
-import type { Logger } from '../../base/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { Expired, OnExpired } from '../../log/retention.ts'
 
 /** Partitions look at about the same time: what they give up within this is one line. */

@@ -1,5 +1,5 @@
 /** What a broker writes into its log when it starts: with which program, where, and with which settings. */
-import { type BrokerConfig, brokerConfig, settingNames, settings } from '../../base/config.ts'
+import { type BrokerConfig, brokerConfig, settingNames, settings } from '../../base/config/config.ts'
 import { formatAddress } from '../../base/address.ts'
 
 /** @param port  for clients: the one that was bound */

@@ -1,7 +1,7 @@
 /** The few words of beanstalkd's protocol that a load needs: commands over one connection, answered in their order. */
 import { connect, type Socket } from 'node:net'
 import type { HostPort } from '../../base/address.ts'
-import { ConnectionError } from '../../client/connection-error.ts'
+import { ConnectionError } from '../../client/errors/connection-error.ts'
 
 interface Waiting {
   readonly resolve: (words: readonly string[]) => void

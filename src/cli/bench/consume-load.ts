@@ -1,8 +1,8 @@
 /** Reads partitions from their first message to their end, again and again. Batches are counted, not opened: what is measured is the broker. */
 import { systemClock } from '../../base/clock.ts'
-import { check } from '../../client/broker-error.ts'
-import { Cluster } from '../../client/cluster.ts'
-import { fetchBatches } from '../../client/wire.ts'
+import { check } from '../../client/errors/broker-error.ts'
+import { Cluster } from '../../client/cluster/cluster.ts'
+import { fetchBatches } from '../../client/cluster/wire.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, lastOffsetDeltaOf, recordCountOf } from '../../record/record-batch.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'

@@ -3,10 +3,10 @@
  * carries the moment when that was due.
  */
 import { systemClock } from '../../base/clock.ts'
-import { BatchBuilder } from '../../client/batch-builder.ts'
-import { check } from '../../client/broker-error.ts'
-import { Cluster, type PartitionInfo } from '../../client/cluster.ts'
-import { fetchBatches, produceBatch } from '../../client/wire.ts'
+import { BatchBuilder } from '../../client/producer/batch-builder.ts'
+import { check } from '../../client/errors/broker-error.ts'
+import { Cluster, type PartitionInfo } from '../../client/cluster/cluster.ts'
+import { fetchBatches, produceBatch } from '../../client/cluster/wire.ts'
 import { Codec } from '../../record/compression.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, recordCountOf } from '../../record/record-batch.ts'
 import { readRecords } from '../../record/records.ts'

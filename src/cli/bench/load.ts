@@ -1,7 +1,7 @@
 /** What a thread of `ringmq bench` runs: its share of a load, until it is told to stop. Loaded by the thread itself. */
 import type { HostPort } from '../../base/address.ts'
-import { ConnectionError } from '../../client/connection-error.ts'
-import type { Compression } from '../../client/producer-options.ts'
+import { ConnectionError } from '../../client/errors/connection-error.ts'
+import type { Compression } from '../../client/producer/producer-options.ts'
 import { ThreadCounts } from './counts.ts'
 
 export const works = ['produce', 'consume', 'latency', 'jobs'] as const

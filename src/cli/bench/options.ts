@@ -1,9 +1,9 @@
 /** What users say to `ringmq bench`, checked before anything is sent. */
 import type { ClientFlags } from '../client-session.ts'
-import { parseAcks, parseCompression } from '../produce-arguments.ts'
-import { parseSpan, refuse } from '../times.ts'
+import { parseAcks, parseCompression } from '../messages/produce-arguments.ts'
+import { parseSpan, refuse } from '../terminal/times.ts'
 import { type HostPort, parseAddress } from '../../base/address.ts'
-import { parseSize } from '../../base/units.ts'
+import { parseSize } from '../../base/text/units.ts'
 import type { Load, Work } from './load.ts'
 
 export interface BenchFlags extends ClientFlags {

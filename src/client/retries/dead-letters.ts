@@ -1,9 +1,9 @@
 /** The messages of a topic that a group has given up: this is what programs use; the modules that do the work are loaded by the first call. */
 import { type CallOptions, messageProblem, type Moment, optionsProblem, type ProduceMessage, topicProblem } from '../arguments.ts'
-import { invalidArgument } from '../error.ts'
-import type { ConsumedMessage } from '../message-feed.ts'
+import { invalidArgument } from '../errors/error.ts'
+import type { ConsumedMessage } from '../reader/message-feed.ts'
 import type { OpenClient } from '../open-client.ts'
-import type { Transaction } from '../producer.ts'
+import type { Transaction } from '../producer/producer.ts'
 import type { Choice, DeadLetterBox } from './dead-letter-box.ts'
 import type { DeadLetter } from './failed-message.ts'
 import type { FailureHandler } from './failure-handler.ts'

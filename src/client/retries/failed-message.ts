@@ -13,9 +13,9 @@
  * Only what is read from these two topics is believed to have such headers: a copy of a dead letter that somebody sends to `orders` begins anew.
  */
 import type { RawMessage } from '../arguments.ts'
-import { messageGivenUp, messageRetried } from '../diagnostics.ts'
-import { errorText } from '../error-text.ts'
-import type { ConsumedMessage } from '../message-feed.ts'
+import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
+import { errorText } from '../errors/error-text.ts'
+import type { ConsumedMessage } from '../reader/message-feed.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
 

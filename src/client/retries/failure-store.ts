@@ -2,13 +2,13 @@
  * Stores failed messages together with the offsets behind them: both or neither. On a cluster without transactions the offsets come second, so
  * a failure in between puts messages away twice.
  */
-import { partitionName } from '../finished-offsets.ts'
-import type { RawSend } from '../message-to-send.ts'
-import type { Generation, GroupMember } from '../group-member.ts'
-import { ProducerWriter } from '../producer-writer.ts'
-import type { TopicRouter } from '../topic-router.ts'
-import type { TransactionRunner } from '../transaction-runner.ts'
-import type { NextOffset } from '../transaction-session.ts'
+import { partitionName } from '../consumer/finished-offsets.ts'
+import type { RawSend } from '../producer/message-to-send.ts'
+import type { Generation, GroupMember } from '../consumer/group-member.ts'
+import { ProducerWriter } from '../producer/producer-writer.ts'
+import type { TopicRouter } from '../cluster/topic-router.ts'
+import type { TransactionRunner } from '../transactions/transaction-runner.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
 import { bytesOf, type Failure, messageOf, tellOf } from './failed-message.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 import { makeRoomFor, openRetryTopics } from './retry-topics.ts'

@@ -1,8 +1,8 @@
 /** Finds the topics with dead letters by their setting `ringmq.retry.of`, whatever they are called. */
-import { ErrorCode } from '../../base/error-code.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
-import { check } from '../broker-error.ts'
-import type { Cluster } from '../cluster.ts'
+import { check } from '../errors/broker-error.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { parseRetryOf, type RetryNames, retryNames } from './retry-names.ts'
 
 /** Of DescribeConfigs. */

@@ -5,7 +5,7 @@
  * As the group's part has no dot, no two groups get the same topic. Names that would be too long end in a hash before the suffix: only
  * these could meet, and the setting `ringmq.retry.of` of the topic tells them apart.
  */
-import { crc32c } from '../../base/crc32c.ts'
+import { crc32c } from '../../base/encoding/crc32c.ts'
 import { retrySuffix, usualDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {

@@ -1,6 +1,6 @@
 /** How often a message that failed is tried again, and when. */
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
-import { invalidArgument } from '../error.ts'
+import { invalidArgument } from '../errors/error.ts'
 
 /** How often a message that failed is tried again, and when. */
 export interface RetryPolicy {

@@ -4,12 +4,12 @@
  * They are ordinary topics, which somebody may have made before, deleted or changed. So they are looked at when a consumer starts, and again after each
  * failure to write to them.
  */
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { RawMessage } from '../arguments.ts'
-import { RingMQError } from '../error.ts'
-import { producerSettings } from '../producer-options.ts'
-import type { KnownTopic, TopicRouter } from '../topic-router.ts'
+import { RingMQError } from '../errors/error.ts'
+import { producerSettings } from '../producer/producer-options.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { bytesOf } from './failed-message.ts'
 import { type RetryNames, retryOf } from './retry-names.ts'
 

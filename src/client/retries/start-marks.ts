@@ -10,11 +10,11 @@
  *
  * A consumer that stops or hands its partitions over commits their offsets without a mark, so that only crashes count.
  */
-import type { Reading } from '../consumer-loop.ts'
-import { partitionName } from '../finished-offsets.ts'
-import type { Generation } from '../group-member.ts'
-import type { ConsumedMessage } from '../message-feed.ts'
-import type { NextOffset } from '../transaction-session.ts'
+import type { Reading } from '../consumer/consumer-loop.ts'
+import { partitionName } from '../consumer/finished-offsets.ts'
+import type { Generation } from '../consumer/group-member.ts'
+import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
 
 const startsMax = 3
 const startsPrefix = 'starts='

@@ -5,8 +5,8 @@
  * jobs that the client has reserved, and a reserve behind such deletes. Any other waits for the answers before it.
  */
 import type { ClaimedJob, JobDone, JobsClaimed, JobState } from '../../actors/jobs/messages.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import { metrics } from '../../base/metrics.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { AnswerQueue, type OpenCommand } from './answer-queue.ts'
 import { answers, words, type AnswerText } from './answer-text.ts'

@@ -1,5 +1,5 @@
 /** The commands of beanstalkd. A line has the first one with whose text it begins: so `reserved` is a malformed `reserve`, and `deletes 1` is unknown. */
-import { jobCommands, type JobCommand } from '../../base/metrics.ts'
+import { jobCommands, type JobCommand } from '../../base/metrics/metrics.ts'
 import type { Line } from './line.ts'
 
 export interface Command {

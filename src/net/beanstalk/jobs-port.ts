@@ -1,5 +1,5 @@
 /** What the clients' sessions need of the broker around them. */
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { JobMessage, JobRequest } from '../../actors/jobs/messages.ts'
 import type { Question, Reply } from '../../runtime/actor.ts'
 

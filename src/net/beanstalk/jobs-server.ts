@@ -5,8 +5,8 @@
  *  socket -> Connection -> Session -> Input -> Client -> JobsPort.ask ... answered -> AnswerQueue (order) -> flush at turn end
  * ```
  */
-import type { Logger } from '../../base/logger.ts'
-import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import type { ClientSockets } from '../client-socket.ts'
 import { Complaints } from '../complaints.ts'
 import { Connection } from '../connection.ts'

@@ -2,7 +2,7 @@
  * The jobs that a client has reserved, each with the token that ends the reservation. The leader decides whether one still holds: a reservation
  * whose time is over by this clock is kept for a while, because a new leader gives each job its whole time again.
  */
-import { NumberMap } from '../../base/number-map.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
 
 /** During the last second of a job's time its worker is not made to wait for another one. */
 const marginMs = 1000

@@ -1,5 +1,5 @@
 /** What the sessions of a thread share. */
-import type { MetricRow } from '../../base/metrics.ts'
+import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { FramePool } from '../frame-pool.ts'
 import type { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'

@@ -1,6 +1,6 @@
 /** What the leader of the jobs has answered, in beanstalkd's words. */
 import type { JobDone, JobFound, JobsKicked, JobsPut, TubesListed } from '../../actors/jobs/messages.ts'
-import { metrics } from '../../base/metrics.ts'
+import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { answers, words, type AnswerText } from './answer-text.ts'
 import type { Command } from './commands.ts'

@@ -2,9 +2,9 @@
  * The page of GET /metrics: the rows of all threads as Prometheus text. The one home of prom-client, which is loaded with
  * the first page: a broker that nobody scrapes does not pay for it.
  */
-import { type Metric, type MetricRow, metricList, metricRows } from '../../base/metrics.ts'
-import { residentBytes } from '../../base/resident-memory.ts'
-import { topicMetricList } from '../../base/topic-metrics.ts'
+import { type Metric, type MetricRow, metricList, metricRows } from '../../base/metrics/metrics.ts'
+import { residentBytes } from '../../base/metrics/resident-memory.ts'
+import { topicMetricList } from '../../base/metrics/topic-metrics.ts'
 import type { OwnPartitions } from '../cluster-status.ts'
 import { groupLines, type GroupLags } from './group-lines.ts'
 import { type ShownTubes, tubeLines } from './tube-lines.ts'

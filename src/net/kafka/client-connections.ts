@@ -1,6 +1,6 @@
 /** The clients' connections to one thread: how many there may be, which are closed because nothing comes, and what went over them. */
-import type { Logger } from '../../base/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import type { ClientSockets } from '../client-socket.ts'
 import { Complaints } from '../complaints.ts'

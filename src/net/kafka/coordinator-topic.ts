@@ -3,9 +3,9 @@
  * that partition is its coordinator. One that is asked decides for itself whether it is.
  */
 import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
-import { groupPartition } from '../../base/group-partition.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { type InternalTopic, isInternal } from '../../base/internal-topics.ts'
+import { groupPartition } from '../../base/domain/group-partition.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { type InternalTopic, isInternal } from '../../base/domain/internal-topics.ts'
 import type { MetadataCache } from '../metadata-cache.ts'
 
 export class CoordinatorTopic {

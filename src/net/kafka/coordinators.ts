@@ -5,8 +5,8 @@
  * When the cluster is raised, that broker gets the topic closed, and runs all groups until it begins to write them into it.
  */
 import { noActor, noNode, type BrokerImage } from '../../actors/controller/messages.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { groupsTopic, isClosed } from '../../base/internal-topics.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { groupsTopic, isClosed } from '../../base/domain/internal-topics.ts'
 import type { MetadataCache } from '../metadata-cache.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 

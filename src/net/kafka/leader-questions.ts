@@ -3,10 +3,10 @@
  * network actor knows anyway who leads what.
  */
 import type { MetadataRead } from '../../actors/controller/messages.ts'
-import { ErrorCode } from '../../base/error-code.ts'
-import { groupPartition } from '../../base/group-partition.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { transactionsTopic } from '../../base/internal-topics.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { groupPartition } from '../../base/domain/group-partition.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { transactionsTopic } from '../../base/domain/internal-topics.ts'
 import type { AskLeader, TopicUnknown } from '../../replica/link-messages.ts'
 import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
 import { addressTo, type Leader, leaderOf } from '../partition-leaders.ts'

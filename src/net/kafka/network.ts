@@ -9,10 +9,10 @@
  * connection is not read until there is some.
  */
 import type { MetadataChanged, MetadataImage, MetadataReplaced } from '../../actors/controller/messages.ts'
-import { errorClass, ErrorCode } from '../../base/error-code.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { transactionsTopic } from '../../base/internal-topics.ts'
-import { apiIndex, errorIndex, metrics, type Metric, type MetricRow } from '../../base/metrics.ts'
+import { errorClass, ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { transactionsTopic } from '../../base/domain/internal-topics.ts'
+import { apiIndex, errorIndex, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { advertise, apis } from '../../protocol/apis.ts'
 import { readRequest, readRequestHeader, type RequestHeader } from '../../protocol/frame.ts'

@@ -1,9 +1,9 @@
 /** What the handler of a client's request may use. The network actor provides it. */
 import type { FeatureRange } from '../../actors/controller/messages.ts'
-import type { ActorId, TopicId } from '../../base/ids.ts'
-import type { Metric } from '../../base/metrics.ts'
-import type { DescribedSetting } from '../../base/setting-value.ts'
-import type { TopicMetrics } from '../../base/topic-metrics.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import type { Metric } from '../../base/metrics/metrics.ts'
+import type { DescribedSetting } from '../../base/config/setting-value.ts'
+import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { Message, TimerId } from '../../runtime/actor.ts'
 import type { CreditWanted } from '../../runtime/credit.ts'
 import type { MetadataCache } from '../metadata-cache.ts'

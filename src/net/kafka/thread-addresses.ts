@@ -10,8 +10,8 @@
  * Only Metadata and its hints, by which clients find leaders, name threads. What tools read (DescribeCluster, replicas) names brokers.
  */
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
-import type { ActorId } from '../../base/ids.ts'
-import { threadNodeId } from '../../base/thread-node.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { threadNodeId } from '../../base/domain/thread-node.ts'
 import type { MetadataCache } from '../metadata-cache.ts'
 
 export type ClientNode = Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }

@@ -2,8 +2,8 @@
  * What other brokers ask and tell partitions here, over connections of one thread. A partition gets each message once: the numbers of a
  * sender grow, so one that is not above the highest so far has come before, or was overtaken, and is dropped.
  */
-import type { ActorId, MemberId } from '../../base/ids.ts'
-import { encode } from '../../base/msgpack.ts'
+import type { ActorId, MemberId } from '../../base/domain/ids.ts'
+import { encode } from '../../base/encoding/msgpack.ts'
 import type { ForeignKinds } from '../../replica/link-messages.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 import { type ForeignAnswer, type ForeignMessage, isForeign, type Sender, waitMsMax } from './partition-frames.ts'

@@ -8,9 +8,9 @@
  * What opens a connection (hello, discover, join) and its answers keep their layout for ever: brokers of all versions must be able
  * to tell each other that they do not understand each other.
  */
-import type { MemberId } from '../../base/ids.ts'
-import { peerRefusalReasons } from '../../base/metrics.ts'
-import { encode } from '../../base/msgpack.ts'
+import type { MemberId } from '../../base/domain/ids.ts'
+import { peerRefusalReasons } from '../../base/metrics/metrics.ts'
+import { encode } from '../../base/encoding/msgpack.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
 

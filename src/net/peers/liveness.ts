@@ -12,7 +12,7 @@
  *     +------ silent for 500 ms, or gone: down                      an answer
  * ```
  */
-import type { MemberId } from '../../base/ids.ts'
+import type { MemberId } from '../../base/domain/ids.ts'
 
 /** Simulations vary it. */
 export const livenessPace = { beatMs: 100 }

@@ -1,6 +1,6 @@
 /** Who wants to become a member of the cluster and waits for the controller's word, over connections of one thread. */
 import type { BrokerRegistration, Join } from '../../actors/controller/messages.ts'
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
 import type { Outbox, Reply, Undeliverable } from '../../runtime/actor.ts'
 import { Refusal } from './frames.ts'
 import type { Incoming } from './reception.ts'

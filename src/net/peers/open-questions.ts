@@ -4,8 +4,8 @@
  * A question is sent once: who does not know what became of it asks anew, or does not. It ends with `undeliverable` at once when it
  * cannot be sent, and later when its peer or the connection to it is lost, or its time is up.
  */
-import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/ids.ts'
-import { encode } from '../../base/msgpack.ts'
+import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/domain/ids.ts'
+import { encode } from '../../base/encoding/msgpack.ts'
 import { type Chance, uint53 } from '../../base/prng.ts'
 import type { AskPartition, ForeignKinds, PartitionAnswered, TellPartition } from '../../replica/link-messages.ts'
 import { type Message, type Outbox, type Reply, type Request, undeliverable, type Undeliverable } from '../../runtime/actor.ts'

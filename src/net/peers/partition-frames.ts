@@ -2,8 +2,8 @@
  * The MessagePack in frames between partitions' askers on one broker and partitions on another. Whoever asks is known by the life of its
  * links, the thread that they run on, and the number that they gave the question.
  */
-import { decodeForeign } from '../../base/msgpack.ts'
-import { integerOf, isAmount, objectOf, type Guard } from '../../base/guards.ts'
+import { decodeForeign } from '../../base/encoding/msgpack.ts'
+import { integerOf, isAmount, objectOf, type Guard } from '../../base/encoding/guards.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import type { ForeignKinds } from '../../replica/link-messages.ts'
 import type { Message } from '../../runtime/actor.ts'

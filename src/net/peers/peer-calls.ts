@@ -3,8 +3,8 @@
  * for a place. Each question has a connection of its own. What comes back is as the other side made it: whoever asked checks it.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
-import type { Logger } from '../../base/logger.ts'
-import { decodeForeign } from '../../base/msgpack.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { decodeForeign } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'

@@ -1,8 +1,8 @@
 /** What the links of a thread are given, and how much they may hold. */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../base/ids.ts'
-import type { Logger } from '../../base/logger.ts'
-import type { MetricRow } from '../../base/metrics.ts'
+import type { ActorId, ThreadIndex } from '../../base/domain/ids.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { Chance } from '../../base/prng.ts'
 import type { ForeignKinds } from '../../replica/link-messages.ts'
 import type { Identity } from './reception.ts'

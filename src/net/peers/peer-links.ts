@@ -17,9 +17,9 @@ import type {
   AskPartition, ControllerIn, ControllerOut, MemberStatus, PartitionAnswered, PeersChanged, PeersMessage, PeerStatus, RaftGroupsChanged, RaftIn, RaftOut, TellPartition
 } from '../../replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
-import type { MemberId, RaftGroupKey } from '../../base/ids.ts'
-import { type MetricRow, metrics } from '../../base/metrics.ts'
-import { decodeForeign, encode } from '../../base/msgpack.ts'
+import type { MemberId, RaftGroupKey } from '../../base/domain/ids.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { decodeForeign, encode } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { groupKeyBytes, raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../raft/wire.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'

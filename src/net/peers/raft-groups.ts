@@ -1,5 +1,5 @@
 /** Which actor takes which Raft group's messages, found by the group's name and by its bytes in a frame, without making a name of those. */
-import type { ActorId, RaftGroupKey } from '../../base/ids.ts'
+import type { ActorId, RaftGroupKey } from '../../base/domain/ids.ts'
 import { groupKeyBytes, writeGroupKey } from '../../raft/wire.ts'
 
 interface Group {

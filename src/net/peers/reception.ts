@@ -10,8 +10,8 @@
  * Nothing is believed: until a hello was welcomed frames are short, and who does not say what it wants within some seconds is
  * closed. A refusal is counted, logged now and then, and answered where what came was a frame at all.
  */
-import type { MemberId } from '../../base/ids.ts'
-import { decodeForeign } from '../../base/msgpack.ts'
+import type { MemberId } from '../../base/domain/ids.ts'
+import { decodeForeign } from '../../base/encoding/msgpack.ts'
 import { protocolRange } from '../../base/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'

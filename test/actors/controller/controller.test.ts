@@ -1,7 +1,7 @@
 /** Controllers of several brokers together: who decides, who forwards, and what every broker comes to know. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { TopicId } from '../../../src/base/ids.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/domain/ids.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 

@@ -1,6 +1,6 @@
 /** The Raft groups of partitions without Raft: one has a leader as soon as a majority of its voters runs, and goes where it is told. */
 import type { PartitionSpec } from '../../../src/actors/controller/partition-spec.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
 import type { BrokerNode } from './broker-node.ts'
 
 /** A partition's group: who runs a replica of it, and who leads. */

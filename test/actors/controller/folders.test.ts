@@ -1,7 +1,7 @@
 /** Data folders that take each other's place, and brokers that come back: who may take over whom, and what is told of those that were replaced. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { TopicId } from '../../../src/base/ids.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/domain/ids.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 

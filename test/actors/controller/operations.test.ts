@@ -1,7 +1,7 @@
 /** What operators do to a cluster: brokers that come, go, are drained, lose their disks; partitions that move; leaders that change. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { TopicId } from '../../../src/base/ids.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/domain/ids.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 

@@ -1,7 +1,7 @@
 /** Material for tests of the controller: founders, records, and random histories of the metadata log. */
-import type { MemberId, NodeId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/ids.ts'
+import type { MemberId, NodeId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/domain/ids.ts'
 import type { Founder } from '../../../src/base/address.ts'
-import { encode } from '../../../src/base/msgpack.ts'
+import { encode } from '../../../src/base/encoding/msgpack.ts'
 import type { Chance } from '../../../src/base/prng.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'

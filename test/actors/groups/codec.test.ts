@@ -2,7 +2,7 @@
 import t from 'tap'
 import { groupCodecs } from '../../../src/actors/groups/codec.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from '../../../src/actors/groups/messages.ts'
-import type { ActorId, TopicId } from '../../../src/base/ids.ts'
+import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
 import { memoryOf } from '../../../src/runtime/ring.ts'
 
 function through (message: OffsetCommit | OffsetsCommitted | Heartbeat | HeartbeatTaken): unknown {

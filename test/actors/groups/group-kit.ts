@@ -1,6 +1,6 @@
 /** A group coordinator on one thread with virtual time: messages go in, answers and timers come out, nothing waits. */
-import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
-import { decode, encode } from '../../../src/base/msgpack.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import type { GroupConfig } from '../../../src/actors/groups/group-config.ts'
 import type { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'

@@ -1,9 +1,9 @@
 /** The groups of a partition that three brokers hold: whoever leads it coordinates them, with all that was acknowledged before. */
 import t from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { PartitionIndex, TopicId } from '../../../src/base/ids.ts'
-import { encode } from '../../../src/base/msgpack.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'
 import type { GroupEntry } from '../../../src/actors/groups/group-entry.ts'

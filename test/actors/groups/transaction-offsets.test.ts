@@ -1,11 +1,11 @@
 /** Offsets inside transactions, and their markers: what the coordinator of groups tells producers, consumers and the transactions' coordinators. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { TopicId } from '../../../src/base/ids.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/domain/ids.ts'
 import type { Joined } from '../../../src/actors/groups/messages.ts'
 import { hangingPace } from '../../../src/actors/participants/outcomes.ts'
 import type { OutcomeKnown } from '../../../src/actors/transactions/messages.ts'
-import { transactionsTopic } from '../../../src/base/internal-topics.ts'
+import { transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
 import { GroupKit, place } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'
 

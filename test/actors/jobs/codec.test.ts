@@ -2,7 +2,7 @@
 import t from 'tap'
 import { jobCodecs } from '../../../src/actors/jobs/codec.ts'
 import type { ClaimJobs, FinishJob, JobDone, JobsClaimed, JobsPut, PutJobs } from '../../../src/actors/jobs/messages.ts'
-import type { ActorId } from '../../../src/base/ids.ts'
+import type { ActorId } from '../../../src/base/domain/ids.ts'
 import { memoryOf } from '../../../src/runtime/ring.ts'
 
 type Hot = PutJobs | JobsPut | ClaimJobs | JobsClaimed | FinishJob | JobDone

@@ -1,6 +1,6 @@
 /** Sequences of events that jobs have to survive: leads that end, entries under way, disks that fail. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { roomLimits } from '../../../src/actors/pending/room.ts'
 import { Changed, EntryCursor, EntryWriter } from '../../../src/pending/entries.ts'
 import { Rows, RowState } from '../../../src/pending/rows.ts'

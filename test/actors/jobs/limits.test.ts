@@ -2,7 +2,7 @@
 import t from 'tap'
 import { JobHistories } from '../../../src/actors/jobs/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { type Jobs, setUp } from './kit.ts'
 
 const limited = async (limits: Partial<JobLimits>): Promise<Jobs> =>

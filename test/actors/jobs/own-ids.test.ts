@@ -1,6 +1,6 @@
 /** Jobs with own ids: a tube has one of each, whatever happens at the same time. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { answered, setUp } from './kit.ts'
 
 const own = { ownId: 'order 17' }

@@ -1,7 +1,7 @@
 /** Readers of committed messages: where their log ends, when they are woken, and what they get. */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ReadPlan } from '../../../src/log/read-plan.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import { ControlType } from '../../../src/record/control-types.ts'

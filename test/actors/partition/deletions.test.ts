@@ -1,7 +1,7 @@
 /** Records that are deleted are deleted for good: on all replicas, through restarts, changes of the group and disks that fail. */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 async function setUp (options: ConstructorParameters<typeof PartitionCluster>[0] = {}, batches = 6): Promise<{ cluster: PartitionCluster, leader: Replying, one: Replying, other: Replying }> {

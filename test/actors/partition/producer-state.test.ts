@@ -1,6 +1,6 @@
 import t from 'tap'
 import fc from '../../properties.ts'
-import { encode } from '../../../src/base/msgpack.ts'
+import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { lastSequence, ProducerState } from '../../../src/actors/partition/producer-state.ts'
 
 t.test('the next batch, a repeated one, a gap, an old epoch', t => {

@@ -1,8 +1,8 @@
 /** What stands in for a partition with a damaged log answers whatever is asked, in words that the asker understands. */
 import t from 'tap'
 import { QuarantinedPartition } from '../../../src/actors/partition/quarantined.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { ActorId } from '../../../src/base/ids.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { ActorId } from '../../../src/base/domain/ids.ts'
 import { ActorKit } from '../../runtime/kit.ts'
 
 const asked = { replyTo: 7 as ActorId, correlation: 3 }

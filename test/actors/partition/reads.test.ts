@@ -4,8 +4,8 @@ import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { Reads } from '../../../src/actors/partition/reads.ts'
 import type { Replica } from '../../../src/replica/replica.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import type { ActorId } from '../../../src/base/ids.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { ActorId } from '../../../src/base/domain/ids.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 
 const asked = { replyTo: 1 as ActorId, correlation: 1 }

@@ -1,6 +1,6 @@
 /** A partition with replicas on three brokers: when it answers, what it shows, and what it refuses. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { batchOf } from '../../log/kit.ts'

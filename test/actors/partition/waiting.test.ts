@@ -3,7 +3,7 @@ import fc from '../../properties.ts'
 import { FetchWaiters } from '../../../src/actors/partition/fetch-waiters.ts'
 import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { WaitingAppends } from '../../../src/actors/partition/waiting-appends.ts'
-import type { ActorId, Offset } from '../../../src/base/ids.ts'
+import type { ActorId, Offset } from '../../../src/base/domain/ids.ts'
 
 t.test('appends are answered in their order, up to the high watermark, each once', t => {
   fc.assert(fc.property(fc.array(fc.oneof(

@@ -1,7 +1,7 @@
 /** Delayed messages while the lead changes: what a leader knows when it begins, and what it still says when it ends. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import { PendingStatus } from '../../../src/base/pending-status.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
 import { groupId } from '../../replica/kit.ts'
 import { wheelId } from '../partition/replicated-kit.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'

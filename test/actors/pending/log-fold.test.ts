@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Term } from '../../../src/base/ids.ts'
+import type { Term } from '../../../src/base/domain/ids.ts'
 import { foldLimits } from '../../../src/actors/pending/log-fold.ts'
 import { Pending } from '../../../src/actors/pending/pending.ts'
 import { Site } from './model/site.ts'

@@ -1,6 +1,6 @@
 /** Large messages and large questions: what is written has to reach the other replicas in one piece, and no turn may take long. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../../src/record/records.ts'
 import { done, later, setUp } from './kit.ts'

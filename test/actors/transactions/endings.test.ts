@@ -1,6 +1,6 @@
 /** Markers go to all participants until each has said that it has them; those that do not answer hold up nobody else. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 import { parts, TransactionKit, written } from './transaction-kit.ts'
 

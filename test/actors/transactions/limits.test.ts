@@ -1,6 +1,6 @@
 /** What a coordinator takes at most, how ids are forgotten, and what operators and participants are told. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
 const { NONE, COORDINATOR_NOT_AVAILABLE, INVALID_PRODUCER_ID_MAPPING, TRANSACTION_ABORTABLE, TRANSACTIONAL_ID_NOT_FOUND } = ErrorCode

@@ -2,7 +2,7 @@
  * A coordinator of transactions on one thread with virtual time. Its entries go through a log that commits them when the test says so; what it
  * asks participants and the controller is answered as the test says.
  */
-import type { ActorId, TopicId } from '../../../src/base/ids.ts'
+import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
 import { TransactionCoordinator, type TransactionCoordinatorOptions } from '../../../src/actors/transactions/transaction-coordinator.ts'
 import type {
   EndTransaction, InitProducer, JoinTransaction, TransactionMarker, TransactionMessage, TransactionReply, TransactionRequest, WriteMarkers

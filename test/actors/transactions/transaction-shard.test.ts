@@ -1,9 +1,9 @@
 /** The transactions of a partition that three brokers hold: whoever leads it coordinates them, and brings those to an end that its predecessor has decided. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
-import { encode } from '../../../src/base/msgpack.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { isTransactionMessage, type WriteMarkers } from '../../../src/actors/transactions/messages.ts'
 import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'
 import type { TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'

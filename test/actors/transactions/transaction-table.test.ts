@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Identity, TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../../src/actors/transactions/transaction-table.ts'
-import { decode, encode } from '../../../src/base/msgpack.ts'
+import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { parts } from './transaction-kit.ts'
 
 const one: Identity = { producerId: 5, epoch: 0 }

@@ -1,8 +1,8 @@
 /** Dead letters are looked at, tried again by the group that failed, and dropped: each once. */
 import t, { type Test } from 'tap'
 import { type Broker, type DeadLetter, type RingMQ, RingMQError } from '../../../src/index.ts'
-import { Connection } from '../../../src/client/connection.ts'
-import { ClosedError } from '../../../src/client/connection-error.ts'
+import { Connection } from '../../../src/client/cluster/connection.ts'
+import { ClosedError } from '../../../src/client/errors/connection-error.ts'
 import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'

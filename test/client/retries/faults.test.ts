@@ -1,9 +1,9 @@
 /** Answers get lost, processes end and members come at the worst moment: each failure is put away once. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import { BrokerError } from '../../../src/client/broker-error.ts'
-import { Connection } from '../../../src/client/connection.ts'
-import { ConnectionError } from '../../../src/client/connection-error.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { BrokerError } from '../../../src/client/errors/broker-error.ts'
+import { Connection } from '../../../src/client/cluster/connection.ts'
+import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'

@@ -1,8 +1,8 @@
 /** Messages that fail are tried again later, and in the end they are dead letters: each once, whatever happens in between. */
 import t from 'tap'
 import { parseAddress } from '../../../src/base/address.ts'
-import { Cluster } from '../../../src/client/cluster.ts'
-import { keyPartition } from '../../../src/base/murmur2.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic, deleteTopic } from '../../broker/requests.ts'
 import { until } from '../../until.ts'

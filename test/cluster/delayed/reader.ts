@@ -1,7 +1,7 @@
 /** Reads a topic of numbered messages, as clients do, through whatever happens to its brokers. */
 import { parseAddress } from '../../../src/base/address.ts'
-import { Cluster } from '../../../src/client/cluster.ts'
-import { messagesIn, readBatches, type ReadPosition } from '../../../src/client/topic-reader.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { messagesIn, readBatches, type ReadPosition } from '../../../src/client/reader/topic-reader.ts'
 import type { Read } from './history.ts'
 
 const timeoutMs = 60_000

@@ -1,5 +1,5 @@
 /** One copy of everything that a broker can store, written through the release's own SDK wherever that can do it. */
-import { assignmentBytes, subscriptionBytes } from '../../../src/client/assignment.ts'
+import { assignmentBytes, subscriptionBytes } from '../../../src/client/consumer/assignment.ts'
 import type { JobStorage } from '../../../src/jobs/index.ts'
 import { addOffsetsToTxn } from '../../../src/protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../src/protocol/apis/add-partitions-to-txn.ts'

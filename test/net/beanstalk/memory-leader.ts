@@ -1,6 +1,6 @@
 /** A leader of the jobs as src/actors/jobs/messages.ts says, in memory: plain and slow, for tests of what stands in front of it. */
 import type { ClaimedJob, ClaimJobs, JobMessage, JobRequest, JobState, NewJob, SeenJob, TubeCounts } from '../../../src/actors/jobs/messages.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Question, Reply } from '../../../src/runtime/actor.ts'
 
 type Asked = Question<JobRequest>

@@ -1,8 +1,8 @@
 /** The network actor under crashes, moves, full memory and clients that leave: no answer is lost, doubled or another's. */
 import t from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import { apiIndex, metrics } from '../../../src/base/metrics.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { apiIndex, metrics } from '../../../src/base/metrics/metrics.ts'
 import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'

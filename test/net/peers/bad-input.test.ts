@@ -1,9 +1,9 @@
 /** What strangers and broken peers send: refused with an answer where there can be one, counted, logged, and nobody else notices. */
 import { once } from 'node:events'
 import t from 'tap'
-import type { RaftGroupKey, MemberId, Term } from '../../../src/base/ids.ts'
-import { metrics, peerDropReasons, peerRefusalReasons } from '../../../src/base/metrics.ts'
-import { encode } from '../../../src/base/msgpack.ts'
+import type { RaftGroupKey, MemberId, Term } from '../../../src/base/domain/ids.ts'
+import { metrics, peerDropReasons, peerRefusalReasons } from '../../../src/base/metrics/metrics.ts'
+import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { beatFrame, FrameKey, type Hello, helloFrame, Purpose, Refusal } from '../../../src/net/peers/frames.ts'
 import type { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import { groupKeyBytes, raftMessageBytes, writeGroupKey, writeRaftMessage } from '../../../src/raft/wire.ts'

@@ -1,8 +1,8 @@
 /** Brokers without a cluster: who are you, and may I join. */
 import t, { type Test } from 'tap'
-import { silentLogger } from '../../../src/base/logger.ts'
-import { metrics, peerRefusalReasons } from '../../../src/base/metrics.ts'
-import { encode } from '../../../src/base/msgpack.ts'
+import { silentLogger } from '../../../src/base/logging/logger.ts'
+import { metrics, peerRefusalReasons } from '../../../src/base/metrics/metrics.ts'
+import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { readJoinRequest } from '../../../src/discovery/answers.ts'
 import { FrameKey, helloFrame, packedFrame, Refusal } from '../../../src/net/peers/frames.ts'
 import { PeerCalls } from '../../../src/net/peers/peer-calls.ts'

@@ -1,7 +1,7 @@
 /** How much the two ends of questions between brokers remember, without a network. */
 import t from 'tap'
 import { foreignJobKinds } from '../../../src/actors/jobs/foreign-kinds.ts'
-import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../../src/base/ids.ts'
+import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../../src/base/domain/ids.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import { ForeignQuestions, foreignQuestionsMax, livesMax } from '../../../src/net/peers/foreign-questions.ts'
 import { OpenQuestions, openQuestionsMax } from '../../../src/net/peers/open-questions.ts'

@@ -1,7 +1,7 @@
 /** Links in virtual time, over a network that does what the test says: who is up, and what happens after silence. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { metrics, peerDropReasons } from '../../../src/base/metrics.ts'
+import { metrics, peerDropReasons } from '../../../src/base/metrics/metrics.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { MemoryNetwork, type Side } from './memory-network.ts'

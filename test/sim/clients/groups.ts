@@ -1,7 +1,7 @@
 /** The consumer groups of one cluster: their members, somebody who commits without being one, and a last look at all offsets. */
-import { ErrorCode } from '../../../src/base/error-code.ts'
-import { groupPartition } from '../../../src/base/group-partition.ts'
-import { groupsTopic } from '../../../src/base/internal-topics.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { groupPartition } from '../../../src/base/domain/group-partition.ts'
+import { groupsTopic } from '../../../src/base/domain/internal-topics.ts'
 import type { Invariant } from '../invariant.ts'
 import type { GroupsShape } from '../swarm.ts'
 import { GroupClient, noMember } from './group-client.ts'

@@ -2,7 +2,7 @@
  * The batches of one transaction: several under way at a time, those of a partition in their order, each sent again until it is answered or given
  * up. What cannot be sent again ends the transaction, and its producer decides how to go on.
  */
-import { ErrorCode } from '../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { crcOf } from '../../../src/record/record-batch.ts'

@@ -2,7 +2,7 @@
  * What a client is told of a message is true, and stays true: a cancelled one is never seen, a delivered one is seen in the end, and whoever asks
  * later is told the same.
  */
-import { PendingStatus } from '../../../src/base/pending-status.ts'
+import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
 import type { DelayedAnswer, DelayedEnd, DelayedMessage } from '../delayed-told.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

@@ -1,6 +1,6 @@
 /** What a leader takes from others, or gives to them, without the question that belongs to it. */
 import { ReplicaState } from '../../../src/replica/replica-state.ts'
-import { decode, encode } from '../../../src/base/msgpack.ts'
+import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { Leader } from '../../../src/raft/leader.ts'
 import { override, type Mutation } from './mutation.ts'
 

@@ -1,6 +1,6 @@
 import { Deletions } from '../../../src/actors/partition/deletions.ts'
 import { LogStarts } from '../../../src/actors/partition/log-starts.ts'
-import type { Offset } from '../../../src/base/ids.ts'
+import type { Offset } from '../../../src/base/domain/ids.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const keepCutDeletions: Mutation = {

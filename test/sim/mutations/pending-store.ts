@@ -1,6 +1,6 @@
 /** The stores of pending messages, or what else a replica knows of them, are not what its log says. */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Offset } from '../../../src/base/ids.ts'
+import type { Offset } from '../../../src/base/domain/ids.ts'
 import { EntryCursor } from '../../../src/pending/entries.ts'
 import { Rows } from '../../../src/pending/rows.ts'
 import { PendingStore } from '../../../src/pending/store.ts'

@@ -4,7 +4,7 @@
  */
 import { fileAborted, filingPace } from '../../../src/actors/partition/aborted-filing.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Offset } from '../../../src/base/ids.ts'
+import type { Offset } from '../../../src/base/domain/ids.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'

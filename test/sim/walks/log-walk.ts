@@ -3,7 +3,7 @@
  * syncs fail; killed, without power, or closed, and opened again. After each step the log must say what a plain list of its batches says:
  * the terms, the batches themselves, and what their owner derives from snapshot and replay.
  */
-import type { Offset, Term } from '../../../src/base/ids.ts'
+import type { Offset, Term } from '../../../src/base/domain/ids.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'

@@ -3,8 +3,8 @@
  * Its state is ahead of the committed one by what it has decided; a decision is answered when it is committed. When it is not the
  * leader any more all of this is thrown away: what it had decided is committed by its successor, or was never told to anyone.
  */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, refusal, type ActiveRequest, type Answer, type PlainReply } from '../answers.ts'

@@ -3,7 +3,7 @@
  * in that, the one with less of everything else is taken. Replicas go to different racks as long as there are such. The same input
  * gives the same answer: nothing here is left to chance.
  */
-import type { MemberId, NodeId } from '../../../base/ids.ts'
+import type { MemberId, NodeId } from '../../../base/domain/ids.ts'
 import type { Members } from '../metadata/record.ts'
 
 /** A broker that may be given partitions, and what it has already. */

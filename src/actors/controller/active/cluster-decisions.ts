@@ -1,7 +1,7 @@
 /** What becomes of requests about brokers, features and the replicas of partitions. Nothing changes here. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { isClosed, isInternal } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
+import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
 import { questionsOf } from './leader-choice.ts'
 import type { AlterReassignments, DrainBroker, FinalizeFeature, ListReassignments, PartitionResult, Reassignment } from '../messages.ts'

@@ -1,6 +1,6 @@
 /** The state of the cluster for people and their tools, as the active controller sees it. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { MemberId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { MemberId } from '../../../base/domain/ids.ts'
 import type { PlainReply } from '../answers.ts'
 import { brokerImage, presentLeadership } from '../image.ts'
 import type { LeadersTable } from '../leaders-table.ts'

@@ -1,7 +1,7 @@
 /** What the settings of a topic become by a request, and whether they may. */
-import { pendingProblem } from '../../../base/pending-level.ts'
-import { listElements, type ReadValue } from '../../../base/setting-value.ts'
-import { readTopicSetting, topicSetting } from '../../../base/topic-config.ts'
+import { pendingProblem } from '../../../base/domain/pending-level.ts'
+import { listElements, type ReadValue } from '../../../base/config/setting-value.ts'
+import { readTopicSetting, topicSetting } from '../../../base/config/topic-config.ts'
 import { dedupLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 

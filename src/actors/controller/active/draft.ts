@@ -1,6 +1,6 @@
 /** What one request gives out, topic after topic: each one finds the brokers with what those before it were given. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import { internalTopics, isInternal } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { internalTopics, isInternal } from '../../../base/domain/internal-topics.ts'
 import type { Chance } from '../../../base/prng.ts'
 import { assignPartitions, type Candidate } from './assignment.ts'
 import type { Members } from '../metadata/record.ts'

@@ -2,8 +2,8 @@
  * Leaders that were asked to hand over to somebody, and who waits to hear that it has happened. A hand-over may fail without a word
  * (the leader is gone, the other one fell behind), so each wait has an end.
  */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Answer } from '../answers.ts'
 import type { PartitionResult } from '../messages.ts'

@@ -1,9 +1,9 @@
 /** The topics that the cluster makes for itself: how they come to be, and how they get all their replicas once there are brokers for them. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import {
   closedConfig, groupsTopic, internalConfig, internalReplicas, internalTopic, internalTopics, internalTopicsLevel, isClosed, isInternal
-} from '../../../base/internal-topics.ts'
+} from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { refusedTopic } from '../answers.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'

@@ -2,7 +2,7 @@
  * Brings partitions back to their preferred leaders: after a broker's restart everything it led is led by others. Not at once (it may
  * be about to stop again), and a few at a time.
  */
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { choosePreferred, type LeaderContext } from './leader-choice.ts'
 
 export interface BalanceLimits {

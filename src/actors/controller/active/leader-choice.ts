@@ -1,6 +1,6 @@
 /** Who should lead what, and which leaders are to hand over for that: pure questions to the tables. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { MemberId, PartitionIndex } from '../../../base/domain/ids.ts'
 import type { LeadersTable, Leadership } from '../leaders-table.ts'
 import { noNode, type ElectLeaders, type PartitionResult, type TransferLeaders } from '../messages.ts'
 import { targetOf, type Assignment, type MetadataState, type TopicState } from '../metadata/state.ts'

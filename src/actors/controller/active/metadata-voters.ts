@@ -3,7 +3,7 @@
  * gone: who would replace it on a timeout's word could end with two groups that each think the other one dead. It is replaced when
  * its node comes back with another folder, is drained, or was struck off.
  */
-import type { MemberId } from '../../../base/ids.ts'
+import type { MemberId } from '../../../base/domain/ids.ts'
 import { isJoint, type Configuration } from '../../../raft/configuration.ts'
 import type { Target } from '../../../raft/membership.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'

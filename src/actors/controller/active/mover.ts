@@ -2,8 +2,8 @@
  * Which partitions must move because a replica's place is given up: its broker is drained, or its data folder was lost and the node
  * has come back with another one. A few at a time: who comes gets the whole log over the network.
  */
-import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { isClosed, isInternal } from '../../../base/internal-topics.ts'
+import type { MemberId, NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
+import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
 import { chooseReplacement, type Candidate } from './assignment.ts'
 import type { Members, PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'

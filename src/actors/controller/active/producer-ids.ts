@@ -2,7 +2,7 @@
  * Producer ids, given out from blocks that are made durable before the first of them: most need no disk. An active controller begins
  * behind everything that any before it may have given out; the rest of their last blocks is never used.
  */
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Answer } from '../answers.ts'
 import type { MetadataState } from '../metadata/state.ts'

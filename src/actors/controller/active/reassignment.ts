@@ -9,7 +9,7 @@
  * ```
  * Taking a move back is a move to where it began: a replica that came may be a voter by now, and must not vanish.
  */
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { sameMembers, type Members, type PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type Assignment } from '../metadata/state.ts'
 

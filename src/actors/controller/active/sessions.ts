@@ -2,7 +2,7 @@
  * Which brokers the active controller has heard of lately. Nothing of this is durable: a new active controller gives everybody a whole
  * session first, as it cannot know who was there a moment ago.
  */
-import type { NodeId } from '../../../base/ids.ts'
+import type { NodeId } from '../../../base/domain/ids.ts'
 
 interface Session {
   seenAt: number

@@ -1,7 +1,7 @@
 /** Gives partitions to slots of message groups that have none: each to the partition with the fewest slots. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import { isInternal } from '../../../base/internal-topics.ts'
-import { slotCount, slotCounts, slotPartition, slotPartitionsMax, slotsLevel } from '../../../base/message-slots.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { isInternal } from '../../../base/domain/internal-topics.ts'
+import { slotCount, slotCounts, slotPartition, slotPartitionsMax, slotsLevel } from '../../../base/domain/message-slots.ts'
 import type { AssignSlots, SlotsAssigned } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'

@@ -1,9 +1,9 @@
 /** What becomes of requests about topics: records for what is allowed, a clear word for what is not. Nothing changes here. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { NodeId, TopicId } from '../../../base/ids.ts'
-import { internalTopic, isInternal } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
+import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
-import { topicNameProblem } from '../../../base/topic-config.ts'
+import { topicNameProblem } from '../../../base/config/topic-config.ts'
 import { refusedTopic, zeroId } from '../answers.ts'
 import { alteredConfig, configProblem, newConfig } from './config-decisions.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'

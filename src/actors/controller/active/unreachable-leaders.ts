@@ -4,7 +4,7 @@
  * asked; a replica in sync is told to stand for election as if it had been. Not at once: a controller that was paused finds everybody
  * silent when it wakes, and hears of them, or of its successor, a moment later.
  */
-import type { MemberId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
+import type { MemberId, PartitionIndex, Term, TopicId } from '../../../base/domain/ids.ts'
 import { chooseSuccessor, type LeaderContext } from './leader-choice.ts'
 import type { MetadataState } from '../metadata/state.ts'
 

@@ -2,7 +2,7 @@
  * The metadata as they are committed, on every broker alike, and with them what this broker alone knows: which partitions it may have files of.
  */
 import type { Founder } from '../../../base/address.ts'
-import type { TopicId } from '../../../base/ids.ts'
+import type { TopicId } from '../../../base/domain/ids.ts'
 import type { StateMachine } from '../../../replica/log-entries.ts'
 import type { MetadataRecord } from './record.ts'
 import { packState, unpackState, type Held, type PackedState } from './snapshot.ts'

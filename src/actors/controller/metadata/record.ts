@@ -1,5 +1,5 @@
 /** The records of the metadata log. A record, once written, keeps its meaning for ever: new needs get new kinds or new optional fields. */
-import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import type { BrokerRegistration } from '../messages.ts'
 
 /** Who holds a partition, the preferred leader first. */

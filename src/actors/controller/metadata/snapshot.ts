@@ -1,6 +1,6 @@
 /** The metadata as a snapshot of them holds them. */
-import type { MemberId, NodeId, TopicId } from '../../../base/ids.ts'
-import type { SlotTable } from '../../../base/message-slots.ts'
+import type { MemberId, NodeId, TopicId } from '../../../base/domain/ids.ts'
+import type { SlotTable } from '../../../base/domain/message-slots.ts'
 import type { Members } from './record.ts'
 import type { Assignment, BrokerState, MemberState, TopicState } from './state.ts'
 

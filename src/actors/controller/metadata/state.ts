@@ -4,8 +4,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
-import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import { type SlotTable, withSlots } from '../../../base/message-slots.ts'
+import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
 import { firstFeatureLevel } from '../../../base/versions.ts'
 import type { BrokerRegistration } from '../messages.ts'
 import type { MetadataTables } from './snapshot.ts'

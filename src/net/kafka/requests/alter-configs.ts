@@ -1,6 +1,6 @@
 /** AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics; a broker's settings cannot change while it runs. */
 import type { ConfigChange, ConfigRequest, ConfigsAltered } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { alterConfigs } from '../../../protocol/apis/alter-configs.ts'
 import type { incrementalAlterConfigs } from '../../../protocol/apis/incremental-alter-configs.ts'

@@ -1,5 +1,5 @@
 /** Requests that change the cluster are asked of this broker's own controller, which passes them on to the active one: clients may ask any broker. */
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'

@@ -1,6 +1,6 @@
 /** How requests reach the coordinators of groups on this broker. A client that asks about a group of another broker is told to look again. */
 import { type MetadataRead, noActor } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'

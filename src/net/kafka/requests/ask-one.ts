@@ -1,5 +1,5 @@
 /** The shape of most requests off the hot path: one question to one actor, one answer to the client. */
-import type { ActorId } from '../../../base/ids.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'

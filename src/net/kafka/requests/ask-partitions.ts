@@ -1,6 +1,6 @@
 /** The shape of requests off the hot path that ask each of their partitions one thing: the answers are gathered into one. */
 import { noActor } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../metadata-cache.ts'

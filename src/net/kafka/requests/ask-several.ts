@@ -1,5 +1,5 @@
 /** The shape of requests that concern several actors: each is asked one question, and the client answered when all of them have. */
-import type { ActorId } from '../../../base/ids.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'

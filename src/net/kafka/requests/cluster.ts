@@ -1,7 +1,7 @@
 /** The brokers of the cluster and the group that keeps its metadata: who they are, how they do, and which of them are to go. */
 import { noNode, type BrokerDrained, type BrokerImage, type BrokerRemoved, type BrokerStatus, type QuorumDescribed, type QuorumMember } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { NodeId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { NodeId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
 import type { describeCluster } from '../../../protocol/apis/describe-cluster.ts'

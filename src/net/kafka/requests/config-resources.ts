@@ -1,4 +1,4 @@
-import { brokerIdOf } from '../../../base/thread-node.ts'
+import { brokerIdOf } from '../../../base/domain/thread-node.ts'
 
 /** The protocol's numbers for what can have settings. */
 export const configResource = { topic: 2, broker: 4, brokerLogger: 8, clientMetrics: 16, group: 32 } as const

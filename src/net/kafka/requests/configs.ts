@@ -1,7 +1,7 @@
 /** The settings that topics and brokers have: DescribeConfigs and ListConfigResources, answered from this thread's own copy of the metadata. */
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { DescribedSetting } from '../../../base/setting-value.ts'
-import { canonicalValue, topicNameProblem, topicSettings, type TopicSetting } from '../../../base/topic-config.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { DescribedSetting } from '../../../base/config/setting-value.ts'
+import { canonicalValue, topicNameProblem, topicSettings, type TopicSetting } from '../../../base/config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import type { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'

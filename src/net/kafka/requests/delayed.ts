@@ -1,6 +1,6 @@
 /** What clients ask of pending messages, other than to store them: their state, another time, their end, a list. */
 import type { PendingAnswered, PendingAsk, PendingListed } from '../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { delayedCancel } from '../../../protocol/apis/delayed-cancel.ts'
 import type { delayedList } from '../../../protocol/apis/delayed-list.ts'

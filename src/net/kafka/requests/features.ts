@@ -3,8 +3,8 @@
  * what follows from it is there for clients, which look for it.
  */
 import type { FeatureAnswered } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import { transactionsTopic } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { transactionsTopic } from '../../../base/domain/internal-topics.ts'
 import { featureRange, levelFeature } from '../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { apiVersions } from '../../../protocol/apis/api-versions.ts'

@@ -1,7 +1,7 @@
 /** FindCoordinator: who runs a group, or the transactions of an id. The topic that these live in is made when somebody asks for the first time. */
 import type { TopicsCreated } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../base/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { findCoordinator } from '../../../protocol/apis/find-coordinator.ts'
 import type { Exchange } from '../exchange.ts'

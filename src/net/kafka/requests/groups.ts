@@ -4,8 +4,8 @@ import type {
   DescribedGroup, FetchedGroup, GroupsDeleted, GroupsDescribed, GroupsListed, HeartbeatTaken, Joined, Left,
   OffsetsCommitted, OffsetsDeleted, OffsetsFetched, Synced
 } from '../../../actors/groups/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { TopicId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { TopicId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { deleteGroups } from '../../../protocol/apis/delete-groups.ts'
 import type { describeGroups } from '../../../protocol/apis/describe-groups.ts'

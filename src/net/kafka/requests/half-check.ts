@@ -8,8 +8,8 @@
  */
 import { noActor } from '../../../actors/controller/messages.ts'
 import type { HalfPolled, HalfPollEnd } from '../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { ActorId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { halfCheck } from '../../../protocol/apis/half-check.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'

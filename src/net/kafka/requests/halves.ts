@@ -1,6 +1,6 @@
 /** What producers and operators ask of half messages, other than to store them: the decision about them, and which wait for one. */
 import type { HalfListed } from '../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { halfCommit } from '../../../protocol/apis/half-commit.ts'
 import type { halfRollback } from '../../../protocol/apis/half-rollback.ts'

@@ -4,7 +4,7 @@
  * another connection, and would share them with the next worker if they were given back.
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors/jobs/messages.ts'
-import type { ActorId } from '../../../base/ids.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Question, Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange, Work } from '../exchange.ts'
 import type { Asker } from '../open-requests.ts'

@@ -4,9 +4,9 @@ import {
   isRepeatable, ownIdBytesMax, ttrMsMax, type FinishJob, type JobDone, type JobFound, type JobsKicked, type JobsPut, type JobState, type TubesListed
 } from '../../../actors/jobs/messages.ts'
 import { noActor, type TopicsCreated } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { ActorId } from '../../../base/ids.ts'
-import { isInternal, jobsTopic } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
+import { isInternal, jobsTopic } from '../../../base/domain/internal-topics.ts'
 import type { RequestOf } from '../../../protocol/api.ts'
 import type { jobFind } from '../../../protocol/apis/job-find.ts'
 import type { jobFinish } from '../../../protocol/apis/job-finish.ts'

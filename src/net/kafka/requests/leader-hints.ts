@@ -5,8 +5,8 @@
  * Source: KIP-951.
  */
 import { noActor, noNode, type PartitionImage } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { NodeId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { NodeId } from '../../../base/domain/ids.ts'
 import type { MetadataCache } from '../../metadata-cache.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { ClientNode, ThreadAddresses } from '../thread-addresses.ts'

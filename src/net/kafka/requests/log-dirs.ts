@@ -1,7 +1,7 @@
 /** DescribeLogDirs: the replicas on this broker and their sizes, which tools show, and ask for before they move partitions. */
 import { noActor } from '../../../actors/controller/messages.ts'
 import type { LogDescribed } from '../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
 import type { Exchange } from '../exchange.ts'

@@ -1,8 +1,8 @@
 /** Metadata and DescribeTopicPartitions, answered from this thread's own copy of the metadata. */
 import type { PartitionImage, TopicImage, TopicsCreated } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import { internalTopic, isInternal } from '../../../base/internal-topics.ts'
-import { topicNameProblem } from '../../../base/topic-config.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
+import { topicNameProblem } from '../../../base/config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeTopicPartitions } from '../../../protocol/apis/describe-topic-partitions.ts'
 import type { metadata } from '../../../protocol/apis/metadata.ts'

@@ -1,6 +1,6 @@
 /** The offsets that a client commits, with or without a transaction, as the group's coordinator is told of them. */
 import type { OffsetCommit } from '../../../actors/groups/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../request-context.ts'
 

@@ -1,6 +1,6 @@
 /** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: what partitions say of their offsets and of who wrote them. */
 import { type EpochEnded, type ListedOffset, offsetQuery, type ProducersDescribed, type RecordsDeleted } from '../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { deleteRecords } from '../../../protocol/apis/delete-records.ts'
 import type { describeProducers } from '../../../protocol/apis/describe-producers.ts'

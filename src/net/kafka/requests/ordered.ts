@@ -1,9 +1,9 @@
 /** Messages that stay in order within their group: which partition a group belongs to, and a Produce that finds it out by itself. */
 import type { SlotsAssigned, TopicImage } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import { isInternal } from '../../../base/internal-topics.ts'
-import { slotCount, slotOf, slotPartition } from '../../../base/message-slots.ts'
-import { metrics } from '../../../base/metrics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { isInternal } from '../../../base/domain/internal-topics.ts'
+import { slotCount, slotOf, slotPartition } from '../../../base/domain/message-slots.ts'
+import { metrics } from '../../../base/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { orderedProduce } from '../../../protocol/apis/ordered-produce.ts'
 import type { orderedSlots } from '../../../protocol/apis/ordered-slots.ts'

@@ -1,6 +1,6 @@
 /** Which replica a consumer reads from that says where it stands: one of its own rack, where that is allowed. */
 import { noNode, type PartitionImage } from '../../../actors/controller/messages.ts'
-import type { NodeId } from '../../../base/ids.ts'
+import type { NodeId } from '../../../base/domain/ids.ts'
 import type { MetadataCache } from '../../metadata-cache.ts'
 
 /**

@@ -1,7 +1,7 @@
 /** Where replicas are and who of them leads: AlterPartitionReassignments, ListPartitionReassignments, ElectLeaders. */
 import type { ElectionsHeld, ReassignmentsAltered, ReassignmentsListed } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { NodeId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { NodeId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { alterPartitionReassignments } from '../../../protocol/apis/alter-partition-reassignments.ts'
 import type { electLeaders } from '../../../protocol/apis/elect-leaders.ts'

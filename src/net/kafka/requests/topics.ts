@@ -1,7 +1,7 @@
 /** CreateTopics, CreatePartitions and DeleteTopics: asked of the controller. */
 import type { NamedResult, PartitionsCreated, TopicRequest, TopicResult, TopicsCreated, TopicsDeleted } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import type { NodeId, TopicId } from '../../../base/ids.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { createPartitions } from '../../../protocol/apis/create-partitions.ts'
 import type { createTopics } from '../../../protocol/apis/create-topics.ts'

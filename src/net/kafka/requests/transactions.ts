@@ -6,10 +6,10 @@ import { noActor, type ProducerIdAllocated, type TopicImage } from '../../../act
 import type {
   DescribedTransaction, EndTransaction, Participants, ProducerReady, TransactionDecided, TransactionJoined, TransactionsDescribed, TransactionsListed
 } from '../../../actors/transactions/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
-import { groupPartition } from '../../../base/group-partition.ts'
-import type { ActorId } from '../../../base/ids.ts'
-import { groupsTopic, isClosed, isInternal } from '../../../base/internal-topics.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { groupPartition } from '../../../base/domain/group-partition.ts'
+import type { ActorId } from '../../../base/domain/ids.ts'
+import { groupsTopic, isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { addOffsetsToTxn } from '../../../protocol/apis/add-offsets-to-txn.ts'
 import type { addPartitionsToTxn } from '../../../protocol/apis/add-partitions-to-txn.ts'

@@ -1,6 +1,6 @@
 /** Offsets that count once their producer's transaction is committed. */
 import type { OffsetsCommitted } from '../../../actors/groups/messages.ts'
-import { ErrorCode } from '../../../base/error-code.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { txnOffsetCommit } from '../../../protocol/apis/txn-offset-commit.ts'
 import type { Exchange } from '../exchange.ts'

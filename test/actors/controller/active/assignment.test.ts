@@ -2,7 +2,7 @@
 import fc from '../../../properties.ts'
 import t from 'tap'
 import { assignPartitions, chooseReplacement, type Candidate } from '../../../../src/actors/controller/active/assignment.ts'
-import type { MemberId, NodeId } from '../../../../src/base/ids.ts'
+import type { MemberId, NodeId } from '../../../../src/base/domain/ids.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

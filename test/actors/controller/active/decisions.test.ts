@@ -12,7 +12,7 @@ import { decideJoin, decideRegistration, isCurrent } from '../../../../src/actor
 import type { TopicContext } from '../../../../src/actors/controller/active/draft.ts'
 import { decideAlterConfigs, decideCreateTopics, decideDeleteTopics } from '../../../../src/actors/controller/active/topic-decisions.ts'
 import { dedupLevel } from '../../../../src/base/versions.ts'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { seededChance } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
 

@@ -5,7 +5,7 @@
  * A site cannot be copied, so it is made again from the start by the commands that led to it. Its state is written down as text and gets a
  * number: a state of the group is a few numbers, and what a command does to a site is computed once, however many states it is part of.
  */
-import type { Term } from '../../../../src/base/ids.ts'
+import type { Term } from '../../../../src/base/domain/ids.ts'
 import { transactionFlag } from '../../../../src/pending/entries.ts'
 import { ControlType } from '../../../../src/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../../../src/record/hidden-batch.ts'

@@ -1,5 +1,5 @@
 /** A log as a partition's replica has it, in memory: files of whole batches, and the newest file of rows. */
-import type { Offset, Term } from '../../../../src/base/ids.ts'
+import type { Offset, Term } from '../../../../src/base/domain/ids.ts'
 import type { ReadPlan } from '../../../../src/log/read-plan.ts'
 import type { PendingLog } from '../../../../src/actors/pending/ports.ts'
 import { nextOffsetOf, stamp } from '../../../../src/record/record-batch.ts'

@@ -3,10 +3,10 @@
  * what Raft would: who leads, what is committed, what the leader's log has. What the site waits for, reads, timers and the timing wheel, is a
  * message that the model lets arrive when it likes.
  */
-import { ErrorCode } from '../../../../src/base/error-code.ts'
-import type { ActorId, Offset, Term } from '../../../../src/base/ids.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import type { ActorId, Offset, Term } from '../../../../src/base/domain/ids.ts'
 import type { Message } from '../../../../src/base/effect.ts'
-import { PendingStatus } from '../../../../src/base/pending-status.ts'
+import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
 import { PartitionState } from '../../../../src/actors/partition/partition-state.ts'
 import type { PendingAnswered, PendingAsk } from '../../../../src/actors/partition/messages.ts'
 import type { Pending, PendingEvent, PendingOptions } from '../../../../src/actors/pending/pending.ts'

@@ -2,7 +2,7 @@
  * What a log means to its clients, worked out in the plainest way: which messages were put, when they are due, and what became of them. A
  * log in which something cannot be says so.
  */
-import { PendingStatus } from '../../../../src/base/pending-status.ts'
+import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
 import { messageBatch } from '../../../../src/pending/body.ts'
 import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../../../src/pending/entries.ts'
 import { RowState } from '../../../../src/pending/rows.ts'

@@ -1,6 +1,6 @@
 /** Fetches of clients that say where they stand, and of clients that say what they have. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'
 import { RedirectedFetches } from '../../../../src/net/kafka/redirected-fetches.ts'

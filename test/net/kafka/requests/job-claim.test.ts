@@ -1,9 +1,9 @@
 /** What the leader of the jobs is told of a client whose connection ends while it waits. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
-import type { TopicId } from '../../../../src/base/ids.ts'
-import { internalConfig, jobsTopic } from '../../../../src/base/internal-topics.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import type { TopicId } from '../../../../src/base/domain/ids.ts'
+import { internalConfig, jobsTopic } from '../../../../src/base/domain/internal-topics.ts'
 import { jobReserve } from '../../../../src/protocol/apis/job-reserve.ts'
 import { until } from '../../../until.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../network-kit.ts'

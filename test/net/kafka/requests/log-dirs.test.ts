@@ -1,7 +1,7 @@
 /** DescribeLogDirs: the replicas that this broker has. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { describeLogDirs } from '../../../../src/protocol/apis/describe-log-dirs.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage, topic } from '../network-kit.ts'
 

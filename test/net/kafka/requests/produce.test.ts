@@ -1,8 +1,8 @@
 /** What a partition is told of the transaction that a batch belongs to, and what old producers are told of its end. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
-import { transactionsTopic } from '../../../../src/base/internal-topics.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { transactionsTopic } from '../../../../src/base/domain/internal-topics.ts'
 import { produce } from '../../../../src/protocol/apis/produce.ts'
 import { batchOf } from '../../../broker/requests.ts'
 import { type AnyMessage, brokerImage, clusterImage, NetworkKit, ownNode, topic, topicId } from '../network-kit.ts'

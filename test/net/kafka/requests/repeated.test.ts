@@ -1,7 +1,7 @@
 /** A request that names the same thing again and again gets one answer for it: what it costs is bounded by what there is. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { describeConfigs } from '../../../../src/protocol/apis/describe-configs.ts'
 import { describeGroups } from '../../../../src/protocol/apis/describe-groups.ts'
 import { describeTopicPartitions } from '../../../../src/protocol/apis/describe-topic-partitions.ts'

@@ -1,9 +1,9 @@
 /** TxnOffsetCommit in every version: what the group's coordinator is asked, and the errors that clients of that version understand. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/error-code.ts'
-import type { TopicId } from '../../../../src/base/ids.ts'
-import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/base/internal-topics.ts'
+import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import type { TopicId } from '../../../../src/base/domain/ids.ts'
+import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/base/domain/internal-topics.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { txnOffsetCommit } from '../../../../src/protocol/apis/txn-offset-commit.ts'
 import type { RawClient } from '../../../broker/raw-client.ts'

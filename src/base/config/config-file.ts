@@ -1,0 +1,138 @@
+/** Reads configuration files: YAML, of which JSON is a part. The one home of yaml. */
+import { createRequire } from 'node:module'
+import type { Document, LineCounter, YAMLError } from 'yaml'
+import { suggestion } from '../text/nearest.ts'
+import { ConfigError, type Given, type Setting } from './setting.ts'
+
+/** Loaded by the first file that is read: a broker that is set up by flags does not pay for it. */
+const yaml = (): typeof import('yaml') => createRequire(import.meta.url)('yaml')
+
+export interface ConfigFile {
+  readonly text: string
+  /** What to call the file in messages. */
+  readonly name: string
+}
+
+interface ParsedFile {
+  readonly name: string
+  readonly tree: object
+  readonly document: Document
+  readonly lines: LineCounter
+}
+
+interface Entry {
+  readonly key: string
+  readonly value: unknown
+  /** The value before it was taken for a number or anything else; undefined for a list. */
+  readonly written: string | undefined
+  /** `FILE:LINE` */
+  readonly place: string
+}
+
+/** Syntax errors that are listed: one mistake can cause many. */
+const errorsMax = 10
+/** No known key has so many parts; a section can contain itself. */
+const partsMax = 5
+
+/**
+ * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two values, and one to
+ * `warnings` for each without a value: that setting keeps its default.
+ *
+ * @throws ConfigError when the text is no YAML
+ */
+export function readConfigFile (file: ConfigFile, settings: Record<string, Setting>, problems: string[], warnings: string[] = []): Map<string, Given> {
+  const nameByKey = new Map(Object.entries(settings).flatMap(([name, { key, alias }]) => [[key, name], ...alias === undefined ? [] : [[alias, name]]] as Array<[string, string]>))
+  const given = new Map<string, Given>()
+  const parsed = parseFile(file)
+  for (const { key, value, written, place } of entriesOf(parsed, parsed.tree, parsed.document.contents, [], new Set(nameByKey.keys()))) {
+    const name = nameByKey.get(key)
+    if (name === undefined) {
+      problems.push(`${key}: unknown key in ${place}${suggestion(key, nameByKey.keys())}`)
+    } else if (value === null) {
+      warnings.push(`${key} (from ${place}) has no value, so its default counts`)
+    } else {
+      const said = settings[name]!.isText === true && typeof value !== 'object' ? written : value
+      const before = given.get(name)
+      if (before !== undefined && String(before.value) !== String(said)) problems.push(`${key}: ${JSON.stringify(said)} (from ${place}) contradicts ${JSON.stringify(before.value)} (from ${before.from}); keep one of them`)
+      given.set(name, { value: said, from: place })
+    }
+  }
+  return given
+}
+
+/** Whether the file is meant for the client (seen by its keys), not for a broker. */
+export function isClientFile (file: ConfigFile): boolean {
+  const { tree } = parseFile(file)
+  return ['broker_addrs', 'command', 'log_file', 'timeout'].some(key => key in tree)
+}
+
+function parseFile (file: ConfigFile): ParsedFile {
+  const { name } = file
+  const { LineCounter, parseDocument } = yaml()
+  const lines = new LineCounter()
+  const text = withComments(file.text)
+  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: 'error' })
+  const unreadable = (place: string, reason: string): string => [`${place}: not readable as YAML or JSON: ${reason}`, ...causes.filter(([pattern]) => pattern.test(text)).map(([, words]) => words)].join('; ')
+  if (document.errors.length > 0) {
+    throw new ConfigError(document.errors.slice(0, errorsMax).map(error => unreadable(`${name}:${lines.linePos(error.pos[0]).line}`, reasonOf(error))))
+  }
+  let tree: unknown
+  try {
+    tree = document.toJS()
+  } catch (error) {
+    throw new ConfigError([unreadable(name, (error as Error).message)])
+  }
+  if (tree === null || tree === undefined) tree = {}
+  if (typeof tree !== 'object' || Array.isArray(tree)) throw new ConfigError([`${name}: must hold keys and values, such as "bind_port: 9092"`])
+  return { name, tree: tree!, document, lines }
+}
+
+/** Turns what is no YAML and surely none of the content into comments, so that lines keep their numbers: the fences of a Markdown text, and in JSON lines that begin with two slashes. */
+function withComments (text: string): string {
+  const unfenced = text.replaceAll(/^```.*$/gm, '#')
+  const json = unfenced.replaceAll(/^[ \t]*\/\/.*$/gm, '#')
+  return isJson(json) ? json : unfenced
+}
+
+const isJson = (text: string): boolean => /^(?:\s|#.*\n)*\{/.test(text)
+
+/** What often makes a file unreadable, and cannot be seen. */
+const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words: string]> = [
+  [/[\u00a0\u2007\u202f]/, 'the file holds non-breaking spaces, which look like spaces and are none'],
+  [{ test: text => !isJson(text) && /^ *\t[ \t]*[^\s#]/m.test(text) }, 'a line is indented with a tab: use spaces']
+]
+
+/** In our words where the usual causes are known. */
+function reasonOf ({ code, message }: YAMLError): string {
+  switch (code) {
+    case 'BAD_DQ_ESCAPE': return `${message}: in double quotes \\ has a meaning; write a Windows path in single quotes, or with /`
+    case 'DUPLICATE_KEY': return 'the key is there twice'
+    case 'MULTIPLE_DOCS': return 'a second document begins; keep one'
+    default: return message
+  }
+}
+
+/**
+ * `{raft: {rtt_millisecond: 50}}` and `{'raft.rtt_millisecond': 50}` both give `raft.rtt_millisecond`. A known key ends the descent; an empty
+ * section says nothing.
+ *
+ * @param node  what `tree` was made of: it knows the lines
+ */
+function * entriesOf (file: ParsedFile, tree: object, node: unknown, parts: readonly string[], known: ReadonlySet<string>): Generator<Entry> {
+  const { isAlias, isMap, isScalar } = yaml()
+  const resolved = (node: unknown): unknown => isAlias(node) ? node.resolve(file.document) : node
+  const map = resolved(node)
+  for (const [part, value] of Object.entries(tree)) {
+    const path = [...parts, part]
+    const key = path.join('.')
+    const pair = isMap(map) ? map.items.find(({ key }) => String(isScalar(key) ? key.value : key) === part) : undefined
+    const isSection = typeof value === 'object' && !Array.isArray(value) && !known.has(key)
+    if (isSection && value !== null && Object.keys(value).length > 0 && path.length < partsMax) {
+      yield * entriesOf(file, value, pair?.value, path, known)
+    } else if (!isSection || ![...known].some(other => other.startsWith(`${key}.`))) {
+      const scalar = resolved(pair?.value)
+      const start = isScalar(pair?.key) ? pair.key.range?.[0] : undefined
+      yield { key, value, written: isScalar(scalar) ? scalar.source : undefined, place: start === undefined ? file.name : `${file.name}:${file.lines.linePos(start).line}` }
+    }
+  }
+}

@@ -1,0 +1,48 @@
+/** The one home of CRC-32C (Castagnoli), the checksum of record batches and of our own small files. */
+import type * as Native from '@node-rs/crc32'
+import { loadPackage } from '../load-package.ts'
+
+type Checksum = (bytes: Uint8Array, previous: number) => number
+
+/** The polynomial with its bits reversed. */
+const polynomial = 0x82f63b78
+
+const checksum = nativeCrc32c() ?? portableCrc32c()
+
+/**
+ * Returns the CRC-32C of `bytes` as a uint32.
+ *
+ * @param previous  checksum of what came before, to go on piece by piece
+ */
+export function crc32c (bytes: Uint8Array, previous = 0): number {
+  return checksum(bytes, previous)
+}
+
+/** Returns undefined where the package is not installed, as beside a bundled client. */
+function nativeCrc32c (): Checksum | undefined {
+  try {
+    return loadPackage<typeof Native>('@node-rs/crc32').crc32c
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns a slower implementation without native code. It takes four bytes a step, with one table for each. */
+export function portableCrc32c (): Checksum {
+  const table = new Int32Array(4 * 256)
+  for (let i = 0; i < table.length; i++) {
+    let crc = i < 256 ? i : table[i - 256]!
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (polynomial & -(crc & 1))
+    table[i] = crc
+  }
+  return (bytes, previous) => {
+    let crc = ~previous
+    let at = 0
+    for (; at + 4 <= bytes.length; at += 4) {
+      crc ^= bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24
+      crc = table[768 + (crc & 255)]! ^ table[512 + (crc >>> 8 & 255)]! ^ table[256 + (crc >>> 16 & 255)]! ^ table[crc >>> 24]!
+    }
+    for (; at < bytes.length; at++) crc = table[(crc ^ bytes[at]!) & 255]! ^ (crc >>> 8)
+    return ~crc >>> 0
+  }
+}

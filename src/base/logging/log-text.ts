@@ -1,0 +1,28 @@
+/** Makes log lines readable on a terminal. */
+import { printable } from '../text/printable.ts'
+
+const ownFields = new Set(['level', 'time', 'node', 'msg', 'error'])
+
+/**
+ * Returns a JSON line of the log as text: time of day, node, level, message, fields, and below them the stack of an error. Text of
+ * users cannot break out of its place: what is unprintable is escaped, and a value with spaces is quoted.
+ *
+ * @example
+ * logText('{"level":"info","time":"2026-11-21T08:38:03.526Z","node":"broker-1","topic":"orders","msg":"topic created"}')
+ * // '08:38:03.526 broker-1 info  topic created  topic=orders'
+ */
+export function logText (json: string): string {
+  const line = JSON.parse(json) as Record<string, unknown>
+  const { level, time, node, msg, error } = line
+  const fields = Object.entries(line).filter(([name]) => !ownFields.has(name)).map(([name, value]) => `${name}=${valueText(value)}`)
+  const { message, stack } = error as { message?: string, stack?: string } ?? {}
+  if (error !== undefined && stack === undefined) fields.push(`error=${valueText(message ?? error)}`)
+  const head = [String(time).slice(11, 23), node, String(level).padEnd(5), msg].filter(part => part !== undefined).map(part => printable(String(part))).join(' ')
+  const below = stack?.split('\n').map(row => `\n    ${printable(row)}`).join('') ?? ''
+  return `${head}${fields.length > 0 ? `  ${fields.join(' ')}` : ''}${below}\n`
+}
+
+function valueText (value: unknown): string {
+  const text = typeof value === 'string' && /^[^\s"]+$/.test(value) ? value : JSON.stringify(value)
+  return printable(text)
+}

@@ -1,0 +1,126 @@
+/**
+ * Metrics by topic. As in metrics.ts, each thread writes its own words of shared memory, and the metrics page adds them up.
+ *
+ * ```
+ *  thread 0 | slot: topic id (4 words), values | slot: topic id, values | … | unused values of topics without a slot |
+ *  thread 1 | …
+ * ```
+ * Each thread assigns its slots by itself. Topics beyond `metrics.topics` have no slot and count only in the totals of metrics.ts.
+ */
+import type { TopicId } from '../domain/ids.ts'
+import type { MetricKind } from './metrics.ts'
+
+interface TopicMetric {
+  readonly kind: MetricKind
+  /** Prometheus name without the prefix `ringmq_`. */
+  readonly name: string
+  readonly help: string
+  readonly word: number
+}
+
+const idWords = 4
+const declared: TopicMetric[] = []
+function declare (kind: MetricKind, name: string, help: string): TopicMetric {
+  const metric = { kind, name, help, word: idWords + declared.length }
+  declared.push(metric)
+  return metric
+}
+
+export const topicMetrics = {
+  appendedRecords: declare('counter', 'topic_appended_records_total', 'Records appended by leaders here, by topic'),
+  appendedBytes: declare('counter', 'topic_appended_bytes_total', 'Bytes of record batches appended by leaders here, by topic'),
+  fetchedBytes: declare('counter', 'topic_fetched_bytes_total', 'Bytes of record batches given to clients, by topic'),
+  logBytes: declare('gauge', 'topic_log_bytes', 'Bytes of the logs here, by topic'),
+  pendingMessages: declare('gauge', 'topic_pending_messages', 'Delayed and half messages that wait in partitions led here, by topic')
+}
+export const topicMetricList: readonly TopicMetric[] = declared
+const slotWords = idWords + declared.length
+
+export function createTopicMetrics (threads: number, topicsMax: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(threads * (topicsMax + 1) * slotWords * Float64Array.BYTES_PER_ELEMENT)
+}
+
+/** The values of one topic on one thread. */
+export class TopicCounts {
+  readonly #words: Float64Array
+  /** The first word of its slot. */
+  at: number
+
+  constructor (words: Float64Array, at: number) {
+    this.#words = words
+    this.at = at
+  }
+
+  add (metric: TopicMetric, count: number): void {
+    this.#words[this.at + metric.word]! += count
+  }
+
+  set (metric: TopicMetric, value: number): void {
+    this.#words[this.at + metric.word] = value
+  }
+}
+
+/** The slots of one thread. Only that thread may use them. */
+export class TopicMetrics {
+  readonly #words: Float64Array
+  readonly #topics = new Map<TopicId, TopicCounts>()
+  readonly #free: number[] = []
+  /** The slot that all topics without one of their own write to. Nobody reads it. */
+  readonly #rest: number
+
+  constructor (shared: SharedArrayBuffer, thread: number, threads: number) {
+    const bytes = shared.byteLength / threads
+    this.#words = new Float64Array(shared, thread * bytes, bytes / Float64Array.BYTES_PER_ELEMENT)
+    this.#rest = this.#words.length - slotWords
+    for (let at = this.#rest - slotWords; at >= 0; at -= slotWords) {
+      // A thread that replaces a dead one keeps its counts.
+      const topicId = idAt(this.#words, at)
+      if (topicId === undefined) this.#free.push(at)
+      else this.#topics.set(topicId, new TopicCounts(this.#words, at))
+    }
+  }
+
+  of (topicId: TopicId): TopicCounts {
+    let counts = this.#topics.get(topicId)
+    if (counts === undefined) {
+      const at = this.#free.pop()
+      counts = new TopicCounts(this.#words, at ?? this.#rest)
+      if (at !== undefined) for (let i = 0; i < idWords; i++) this.#words[at + i] = parseInt(topicId.slice(i * 8, i * 8 + 8), 16)
+      this.#topics.set(topicId, counts)
+    }
+    return counts
+  }
+
+  /** Frees the slot of a deleted topic. Counts that still come for the topic are dropped. */
+  forget (topicId: TopicId): void {
+    const counts = this.#topics.get(topicId)
+    if (counts === undefined) return
+    this.#topics.delete(topicId)
+    const { at } = counts
+    if (at === this.#rest) return
+    counts.at = this.#rest
+    this.#words.fill(0, at, at + slotWords)
+    this.#free.push(at)
+  }
+}
+
+/** Returns the sums over all threads by topic, each in the order of {@link topicMetricList}. */
+export function sumTopicMetrics (shared: SharedArrayBuffer, threads: number): Map<TopicId, number[]> {
+  const words = new Float64Array(shared)
+  const sums = new Map<TopicId, number[]>()
+  const threadWords = words.length / threads
+  for (let thread = 0; thread < threads; thread++) {
+    for (let at = thread * threadWords; at < (thread + 1) * threadWords - slotWords; at += slotWords) {
+      const topicId = idAt(words, at)
+      if (topicId === undefined) continue
+      const before = sums.get(topicId)
+      sums.set(topicId, declared.map(({ word }, index) => words[at + word]! + (before?.[index] ?? 0)))
+    }
+  }
+  return sums
+}
+
+function idAt (words: Float64Array, at: number): TopicId | undefined {
+  const parts = words.subarray(at, at + idWords)
+  return parts.every(word => word === 0) ? undefined : [...parts].map(word => word.toString(16).padStart(8, '0')).join('') as TopicId
+}

@@ -1,0 +1,95 @@
+/** `ringmq bench`: loads one broker, or two in turn, and prints what came of it. */
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { formatBytes } from '../../base/text/units.ts'
+import type { Work } from './load.ts'
+import { type BenchFlags, benchOptions, type BenchOptions } from './options.ts'
+import type { Measured } from './round.ts'
+import { parseBroker, type Session } from '../client-session.ts'
+import { CliError } from '../failure.ts'
+import { printJson } from '../terminal/output.ts'
+import { showProgress } from '../terminal/progress.ts'
+import { onStopSignal } from '../stop-signal.ts'
+import { Table } from '../terminal/table.ts'
+
+interface Subject {
+  readonly name: string
+  readonly brokers: readonly HostPort[]
+  readonly rounds: Measured[]
+}
+
+export async function bench ({ config }: Session, work: Work, flags: BenchFlags): Promise<void> {
+  const options = benchOptions(work, flags, config.timeoutMs)
+  const given = config.brokerAddrs.map(parseBroker)
+  const brokers = work === 'jobs' ? [{ host: given[0]!.host, port: options.jobsPort }] : given
+  const subjects = [brokers, ...options.compare === undefined ? [] : [options.compare]]
+    .map((brokers): Subject => ({ name: brokers.map(formatAddress).join(), brokers, rounds: [] }))
+  await measureAll(subjects, options)
+  const results = subjects.map(({ name, rounds }) => ({ broker: name, ...medianOf(rounds) }))
+  const ratio = results[1] === undefined ? undefined : ratioOf(results[0]!, results[1])
+  if (flags.json === true) printJson({ ...describeOptions(options), results, ...ratio === undefined ? {} : { ratio } })
+  else printResults(work, results, ratio)
+}
+
+/** One after the other in each round: what else their machine does concerns all of them. */
+async function measureAll (subjects: readonly Subject[], options: BenchOptions): Promise<void> {
+  const { measure, reach } = await import('./round.ts')
+  // A wrong address is told before anything is measured.
+  for (const { brokers } of subjects) await reach(brokers, options)
+  const stop = new AbortController()
+  let stopCode: number | undefined
+  const allowSignals = onStopSignal(code => {
+    stopCode = code
+    stop.abort()
+  })
+  const progress = await showProgress('{broker} [{bar}] {percentage} %  {rate} messages/s', 100, { broker: subjects[0]!.name, rate: '0' })
+  try {
+    for (let round = 0; round < options.rounds; round++) {
+      for (const { name, brokers, rounds } of subjects) {
+        rounds.push(await measure(brokers, options, (share, rate) => progress?.update(Math.round(share * 100), { broker: name, rate: whole(rate) }), stop.signal))
+      }
+    }
+  } catch (error) {
+    throw stopCode === undefined ? error : new CliError('stopped', stopCode)
+  } finally {
+    progress?.stop()
+    allowSignals()
+  }
+}
+
+/** Of each number its own. */
+function medianOf (rounds: readonly Measured[]): Measured {
+  const names = Object.keys(rounds[0]!) as Array<keyof Measured>
+  const median = (name: keyof Measured): number | null => rounds.map(round => round[name]).sort((a, b) => (a ?? 0) - (b ?? 0))[Math.floor((rounds.length - 1) / 2)]!
+  return Object.fromEntries(names.map(name => [name, median(name)])) as unknown as Measured
+}
+
+/** What was measured. */
+function describeOptions ({ load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression }, durationMs, rounds, partitions, replicas }: BenchOptions): object {
+  const forAll = { work, durationMs, rounds, threads, connections, valueBytes, rate }
+  return work === 'jobs' ? forAll : { ...forAll, partitions, replicas, inFlight, batch, acks: acks === -1 ? 'all' : acks, compression }
+}
+
+type Ratio = { readonly [K in keyof Measured]: number | null }
+
+const ratioOf = (first: Measured, second: Measured): Ratio =>
+  Object.fromEntries((Object.keys(first) as Array<keyof Measured>).filter(name => name in second && typeof first[name] !== 'string')
+    .map(name => [name, first[name] === null || !second[name] ? null : first[name] / second[name]])) as unknown as Ratio
+
+const whole = (value: number): string => Math.round(value).toLocaleString('en')
+const short = (value: number): string => value >= 100 ? whole(value) : value.toPrecision(3)
+
+function printResults (work: Work, results: ReadonlyArray<Measured & { readonly broker: string }>, ratio: Ratio | undefined): void {
+  const what = work === 'jobs' ? 'jobs/s' : 'messages/s'
+  const table = new Table(['broker', what, 'bytes/s', 'p50 ms', 'p99 ms', 'p99.9 ms', 'cores busy', `${what} per core`])
+  for (const { broker, messagesPerSecond, bytesPerSecond, p50Ms, p99Ms, p999Ms, cores, messagesPerCore } of results) {
+    table.push([
+      broker, whole(messagesPerSecond), formatBytes(Math.round(bytesPerSecond)), short(p50Ms), short(p99Ms), short(p999Ms),
+      cores === null ? 'unknown' : short(cores), messagesPerCore === null ? 'unknown' : whole(messagesPerCore)
+    ])
+  }
+  if (ratio !== undefined) {
+    const times = (value: number | null): string => value === null ? 'unknown' : `× ${short(value)}`
+    table.push(['first to second', ...(['messagesPerSecond', 'bytesPerSecond', 'p50Ms', 'p99Ms', 'p999Ms', 'cores', 'messagesPerCore'] as const).map(name => times(ratio[name]))])
+  }
+  console.log(table.toString())
+}

@@ -1,0 +1,51 @@
+/** config check and config show: what a file says, and what a broker or a client would work with here. */
+import { clientSettings, loadClient } from '../../base/config/client-config.ts'
+import { settingFlag, settings } from '../../base/config/config.ts'
+import { isClientFile } from '../../base/config/config-file.ts'
+import type { Setting } from '../../base/config/setting.ts'
+import { exactDuration, exactSize } from '../../base/text/units.ts'
+import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
+import { readConfigFile } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { Table } from '../terminal/table.ts'
+
+interface Loaded {
+  readonly owner: 'broker' | 'client'
+  readonly settings: Readonly<Record<string, Setting>>
+  readonly config: Readonly<Record<string, unknown>>
+  /** By name, where from. */
+  readonly given: ReadonlyMap<string, string>
+}
+
+/** @throws ConfigError  with all mistakes in the file */
+export function checkConfig (path: string, flags: BrokerFlags): void {
+  printLine(`${path} is a valid configuration of a ${load(path, flags).owner}`)
+}
+
+export function showConfig (flags: BrokerFlags): void {
+  const { settings, config, given } = load(flags.config as string | undefined, flags)
+  const shown = Object.entries(settings).map(([name, { key, unit }]) => ({ key, value: config[name], unit, from: given.get(name) ?? 'default' }))
+  if (flags.json === true) return printJson(shown)
+  const table = new Table(['setting', 'value', 'from'])
+  for (const { key, value, unit, from } of shown) table.push([key, asWritten(value, unit), from])
+  console.log(table.toString())
+}
+
+function load (path: string | undefined, flags: BrokerFlags): Loaded {
+  const file = path === undefined ? undefined : readConfigFile(path)
+  const isClients = file !== undefined && isClientFile(file)
+  const [flag] = isClients ? givenFlags(flags) : []
+  if (flag !== undefined) throw new CliError(`${settingFlag(flag[0])} is a setting of brokers, and ${path} is the configuration of a client`, exitCode.usage)
+  const { warnings, ...loaded } = isClients
+    ? { owner: 'client' as const, settings: clientSettings, ...loadClient({}, file, process.env) }
+    : { owner: 'broker' as const, settings, ...loadBrokerConfig(flags, file) }
+  for (const warning of warnings) printNote(`ringmq: ${warning}`)
+  return loaded
+}
+
+/** The value as a file may have it. */
+function asWritten (value: unknown, unit: Setting['unit']): string {
+  if (typeof value !== 'number' || value < 0 || unit === undefined) return String(value)
+  return unit === 'ms' ? exactDuration(value) : exactSize(value)
+}

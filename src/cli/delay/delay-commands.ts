@@ -1,0 +1,162 @@
+/** delay send, query, cancel, reschedule, list, stats, why: what users and operators do with delayed messages. */
+import { systemClock } from '../../base/clock.ts'
+import { delayLevels } from '../../base/domain/delay-levels.ts'
+import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'
+import type { DelayedMessage, MessageName } from '../../client/delayed/delayed-message.ts'
+import { type DelayLevel, DelayedProducer } from '../../client/delayed/delayed-producer.ts'
+import { LazyParts } from '../../client/producer/lazy-parts.ts'
+import { parseMessageId } from '../../client/delayed/message-id.ts'
+import { clientOn } from '../../client/open-client.ts'
+import type { TopicRouter } from '../../client/cluster/topic-router.ts'
+import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
+import { lifeOf } from './delay-timeline.ts'
+import { messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { parseMoment, parseSpan, refuse } from '../terminal/times.ts'
+import { commandLine, shellWord } from '../version.ts'
+
+export interface DelayFlags extends ClientFlags {
+  readonly ownId?: readonly string[]
+  readonly header?: readonly string[]
+  readonly after?: string
+  readonly at?: string
+  readonly level?: string
+  readonly from?: string
+  readonly until?: string
+}
+
+interface Opened { readonly producer: DelayedProducer, readonly router: TopicRouter }
+
+const usualCount = 100
+
+/** A cluster that does not answer at all is told at once, rather than after all retries. */
+async function open ({ cluster }: Session): Promise<Opened> {
+  await cluster.brokers()
+  const { delayed, router } = clientOn(cluster)
+  return { producer: new DelayedProducer(new LazyParts(async () => delayed)), router }
+}
+
+export async function sendDelayed (session: Session, flags: DelayFlags): Promise<void> {
+  const topic = requireTopic(session.config)
+  const { after, at, level, ownId: ownIds = [], message: value, key, json } = flags
+  if (value === undefined) throw new CliError('no text given; use --message TEXT', exitCode.usage)
+  if (ownIds.length > 1) throw new CliError('a message has one own id; use --own-id once', exitCode.usage)
+  if ([after, at, level].filter(given => given !== undefined).length !== 1) throw new CliError('say when to deliver it, with one of: --after DURATION, --at TIME, --level LEVEL', exitCode.usage)
+  const number = level === undefined ? undefined : delayLevels.findIndex((name, index) => level === name || level === String(index + 1)) + 1
+  if (number === 0) refuse('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
+  const atMs = at === undefined ? undefined : parseMoment('--at', at)
+  const afterMs = after === undefined ? undefined : parseSpan('--after', after)
+  const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(headerOf)) }
+  const options = { ownId: ownIds[0] }
+
+  const { producer } = await open(session)
+  const isNew = (await session.cluster.existingTopics([topic])).length === 0
+  const { id } = atMs !== undefined
+    ? await producer.produceDelayedAt(message, atMs, options)
+    : afterMs !== undefined
+      ? await producer.produceDelayedAfter(message, afterMs, options)
+      : await producer.produceDelayed(message, number as DelayLevel, options)
+  // With a misspelt name nobody would notice until the message is due.
+  if (isNew) printNote(`there was no topic ${topic}: the broker made it`)
+  show([await producer.query(id)], json)
+}
+
+function headerOf (text: string): [name: string, value: string] {
+  const at = text.indexOf('=')
+  return at < 1 ? refuse('--header', text, 'NAME=VALUE') : [text.slice(0, at), text.slice(at + 1)]
+}
+
+export async function queryDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
+  const names = namesOf(session, flags, ids)
+  const { producer } = await open(session)
+  show(await Promise.all(names.map(async name => await producer.query(name))), flags.json)
+}
+
+export async function cancelDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
+  const names = namesOf(session, flags, ids)
+  const { producer } = await open(session)
+  showChanged(await Promise.all(names.map(async name => await producer.cancel(name))), 'cancelled', flags.json)
+}
+
+export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
+  const names = namesOf(session, flags, ids)
+  const { at, after } = flags
+  if ((at === undefined) === (after === undefined)) throw new CliError('say when to deliver it, with either --after DURATION or --at TIME', exitCode.usage)
+  const atMs = at === undefined ? Math.round(systemClock.wallMs() + parseSpan('--after', after!)) : parseMoment('--at', at)
+  const { producer } = await open(session)
+  showChanged(await Promise.all(names.map(async name => await producer.reschedule(name, atMs))), 'waiting', flags.json)
+}
+
+export async function listDelayed (session: Session, flags: DelayFlags): Promise<void> {
+  const topic = requireTopic(session.config)
+  const from = flags.from === undefined ? undefined : parseMoment('--from', flags.from)
+  const until = flags.until === undefined ? undefined : parseMoment('--until', flags.until)
+  const count = session.config.count < 0 ? usualCount : session.config.count
+  const { producer } = await open(session)
+  const found: DelayedMessage[] = []
+  let isMore = false
+  for await (const message of producer.list({ topic, from, until })) {
+    isMore = found.length === count
+    if (isMore) break
+    found.push(message)
+  }
+  if (flags.json === true) printJson(found)
+  else if (found.length === 0 && !isMore) printLine(`no message of ${topic} waits${from === undefined && until === undefined ? '' : ' for that time'}`)
+  else console.log(messagesAsText(found, systemClock.wallMs()))
+  if (isMore) printNote(`there are more; see them with --count N, or all numbers with: ${commandLine(`delay stats --topic ${shellWord(topic)}`, session.config.brokerAddrs)}`)
+}
+
+export async function countDelayed (session: Session, { json }: DelayFlags): Promise<void> {
+  const { router } = await open(session)
+  const nowMs = systemClock.wallMs()
+  const { topic: name } = session.config
+  if (name !== '') {
+    const partitions = await partitionTotals(router, await router.find(name, false))
+    if (json === true) printJson({ topic: name, partitions })
+    else console.log(partitionsAsText(partitions, nowMs))
+    return
+  }
+  const totals: Array<{ readonly topic: string, readonly partitions: readonly PartitionTotals[] }> = []
+  for (const topic of (await session.cluster.topics(null)).filter(({ internal }) => !internal).sort((a, b) => a.name < b.name ? -1 : 1)) {
+    const partitions = await partitionTotals(router, { ...topic, bytesMax: 0 })
+    if (partitions.some(({ pending, delivered, cancelled, failed }) => pending + delivered + cancelled + failed > 0)) totals.push({ topic: topic.name, partitions })
+  }
+  if (json === true) printJson(totals)
+  else if (totals.length === 0) printLine(`there are no delayed messages yet; send one with: ${commandLine('delay send --topic NAME --message TEXT --after 10s', session.config.brokerAddrs)}`)
+  else console.log(topicsAsText(totals, nowMs))
+}
+
+export async function explainDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
+  const names = namesOf(session, flags, ids)
+  const { producer } = await open(session)
+  for (const name of names) {
+    const message = await producer.query(name)
+    const life = await lifeOf(session.cluster, message, systemClock.wallMs())
+    if (flags.json === true) printJson({ ...message, life })
+    else for (const line of [messageAsText(message, systemClock.wallMs()), ...life.map(line => `  ${line}`)]) printLine(line)
+  }
+}
+
+/** The messages that a command is about. */
+function namesOf (session: Session, { ownId = [] }: DelayFlags, ids: readonly string[]): MessageName[] {
+  const wrong = ids.find(id => parseMessageId(id) === undefined)
+  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is no id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: --topic NAME --own-id ${shellWord(wrong)}`, exitCode.usage)
+  if (ids.length + ownId.length === 0) throw new CliError('no message named; use its id, or --topic NAME --own-id ID', exitCode.usage)
+  return [...ids, ...ownId.map(ownId => ({ topic: requireTopic(session.config), ownId }))]
+}
+
+function show (messages: readonly DelayedMessage[], json: boolean | undefined): void {
+  if (json === true) return printJson(messages.length === 1 ? messages[0]! : messages)
+  for (const message of messages) printLine(messageAsText(message, systemClock.wallMs()))
+}
+
+/** @throws CliError  for those that could not be changed any more */
+function showChanged (messages: readonly DelayedMessage[], wanted: 'waiting' | 'cancelled', json: boolean | undefined): void {
+  const done = messages.filter(({ state }) => state === wanted)
+  if (json === true) show(messages, json)
+  else show(done, json)
+  const left = messages.filter(({ state }) => state !== wanted)
+  if (left.length > 0) throw new CliError(`${plural(left.length, 'message')} cannot be ${wanted === 'waiting' ? 'rescheduled' : wanted}: ${left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')}`, exitCode.refused)
+}

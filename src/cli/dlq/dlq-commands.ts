@@ -1,0 +1,100 @@
+/** dlq list, show, redrive, drop: what an operator does with messages that consumers have given up. */
+import { systemClock } from '../../base/clock.ts'
+import { clientOn } from '../../client/open-client.ts'
+import { DeadLetterBox, type Settlement } from '../../client/retries/dead-letter-box.ts'
+import { choiceOf, type DeadLetterFilter } from '../../client/retries/dead-letters.ts'
+import type { DeadLetter } from '../../client/retries/failed-message.ts'
+import { findDeadLetters } from '../../client/retries/find-dead-letters.ts'
+import type { RetryNames } from '../../client/retries/retry-names.ts'
+import type { ClientFlags, Session } from '../client-session.ts'
+import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { commandLine, shellWord } from '../version.ts'
+
+export interface DlqFlags extends ClientFlags {
+  readonly group?: string
+  readonly error?: string
+  readonly all?: boolean
+}
+
+const usualCount = 100
+
+export async function listDeadLetters (session: Session, flags: DlqFlags): Promise<void> {
+  const { json, key, error, topic, group } = flags
+  const found = await find(session, flags)
+  const isOne = found.length === 1 && (topic !== undefined || group !== undefined)
+  if (isOne) return await listLetters(session, found[0]!, flags)
+  if (key !== undefined || error !== undefined || session.config.count >= 0) one(session, flags, found)
+  const counts: LetterCount[] = []
+  for (const names of found) {
+    const { topic, group, deadLetters } = names
+    let [count, lastMs] = [0, 0]
+    for await (const { lastFailure, timestamp } of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
+      count++
+      lastMs = Math.max(lastMs, lastFailure?.getTime() ?? timestamp)
+    }
+    counts.push({ topic, group, deadLetters, count, lastFailure: count === 0 ? null : new Date(lastMs) })
+  }
+  if (json === true) printJson(counts)
+  else if (counts.length === 0) printLine('no group has a topic for dead letters yet')
+  else console.log(countsAsText(counts, systemClock.wallMs()))
+}
+
+async function listLetters ({ cluster, config }: Session, names: RetryNames, { json, key, error }: DlqFlags): Promise<void> {
+  const count = config.count < 0 ? usualCount : config.count
+  const isChosen = choiceOf({ key, error })
+  const letters: DeadLetter[] = []
+  let isMore = false
+  for await (const letter of new DeadLetterBox(clientOn(cluster), names).letters()) {
+    if (!isChosen(letter)) continue
+    isMore = letters.length === count
+    if (isMore) break
+    letters.push(letter)
+  }
+  if (json === true) printJson(letters.map(letterAsJson))
+  else if (letters.length === 0 && !isMore) printLine(`no dead letters of ${names.topic} for group ${names.group}${key === undefined && error === undefined ? '' : ' are like that'}`)
+  else console.log(lettersAsText(letters, systemClock.wallMs()))
+  if (isMore) printNote('there are more; see them with --count N')
+}
+
+export async function showDeadLetters (session: Session, flags: DlqFlags, ids: readonly string[]): Promise<void> {
+  const isChosen = choiceOf({ ids })
+  const names = one(session, flags, await find(session, flags))
+  const letters: DeadLetter[] = []
+  for await (const letter of new DeadLetterBox(clientOn(session.cluster), names).letters()) {
+    if (isChosen(letter) && letters.push(letter) === ids.length) break
+  }
+  if (flags.json === true) printJson(letters.map(letterAsJson))
+  else for (const line of letters.flatMap(letterAsText)) printLine(line)
+  const missing = ids.filter(id => !letters.some(letter => letter.id === id))
+  if (missing.length > 0) throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}, or no longer`, exitCode.notFound)
+}
+
+export async function settleDeadLetters (session: Session, flags: DlqFlags, settlement: Settlement, ids: readonly string[]): Promise<void> {
+  const { all = false, key, error } = flags
+  const filter: DeadLetterFilter = { key, error, ...ids.length > 0 ? { ids } : {} }
+  const isFiltered = Object.values(filter).some(value => value !== undefined)
+  if (all === isFiltered) throw new CliError(`say which dead letters, with ${all ? 'either --all or a choice' : 'ids, --key, --error, or --all'}`, exitCode.usage)
+  const isChosen = choiceOf(filter)
+  const names = one(session, flags, await find(session, flags))
+  const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
+  if (flags.json === true) printJson({ topic: names.topic, group: names.group, [settlement === 'redrive' ? 'redriven' : 'dropped']: count })
+  else if (settlement === 'drop') printLine(`dropped ${plural(count, 'dead letter')} of ${names.topic} for group ${names.group}`)
+  else printLine(`group ${names.group} tries ${plural(count, 'dead letter')} of ${names.topic} again`)
+}
+
+async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<RetryNames[]> {
+  return (await findDeadLetters(cluster)).filter(names => (topic === undefined || names.topic === topic) && (group === undefined || names.group === group))
+}
+
+/** @throws CliError unless the flags mean one topic and one group */
+function one ({ config }: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
+  if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
+  if (found.length === 1) return found[0]!
+  const wanted = [topic === undefined ? '' : ` of ${topic}`, group === undefined ? '' : ` for group ${group}`].join('')
+  if (found.length === 0) throw new CliError(`there are no dead letters${wanted}; see what there is: ${commandLine('dlq list', config.brokerAddrs)}`, exitCode.notFound)
+  const choices = found.slice(0, 5).map(names => `--topic ${shellWord(names.topic)} --group ${shellWord(names.group)}`)
+  throw new CliError(`there are several kinds of dead letters${wanted}; say which: ${choices.join(', or ')}${found.length > choices.length ? ', …' : ''}`, exitCode.usage)
+}

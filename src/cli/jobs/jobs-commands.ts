@@ -1,0 +1,131 @@
+/** jobs stats, peek, kick, delete, bury, release, touch, pause: what operators and scripts do with jobs that are there. */
+import { systemClock } from '../../base/clock.ts'
+import { suggestion } from '../../base/text/nearest.ts'
+import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { checkTubes, isJobId, type JobsFlags, parseJobIds, parseJobSpan, parseToken } from './job-arguments.ts'
+import { jobAsText, jobsAsText, pauseAsText, seenAsJson, tubeAsJson, tubesAsText } from './jobs-view.ts'
+import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { refuse, spanAsText } from '../terminal/times.ts'
+import { commandLine, shellWord } from '../version.ts'
+
+const usualCount = 20
+/** Of one state; no answer has more. */
+const countMax = 1000
+/** That are changed at once. */
+const batchJobsMax = 1000
+const states: readonly JobState[] = ['reserved', 'ready', 'delayed', 'buried']
+
+export async function countJobs ({ cluster, config }: Session, { json }: JobsFlags, name: string | undefined): Promise<void> {
+  if (name !== undefined) checkTubes([name])
+  const client = new JobClient(cluster)
+  const tubes = name === undefined ? await client.tubes() : [await findTube(client, config.brokerAddrs, name)]
+  if (json === true) printJson(name === undefined ? tubes.map(tubeAsJson) : tubeAsJson(tubes[0]!))
+  else if (tubes.length === 0) printLine(`there are no jobs; put one with: ${commandLine('jobs put TUBE TEXT', config.brokerAddrs)}`)
+  else console.log(tubesAsText(tubes, systemClock.wallMs()))
+}
+
+async function findTube (client: JobClient, brokers: readonly string[], name: string): Promise<TubeCounts> {
+  const [tube] = await client.tubes(name)
+  return tube ?? await refuseTube(client, brokers, name)
+}
+
+async function refuseTube (client: JobClient, brokers: readonly string[], name: string): Promise<never> {
+  const others = (await client.tubes()).map(({ name }) => name)
+  throw new CliError(`tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', brokers)}`, exitCode.notFound)
+}
+
+export async function peekJobs ({ cluster, config }: Session, { state, json }: JobsFlags, name: string): Promise<void> {
+  const wanted = states.filter(known => state === undefined || known === state.toLowerCase())
+  checkTubes([name])
+  if (wanted.length === 0) refuse('--state', state!, 'ready, delayed, reserved or buried')
+  const client = new JobClient(cluster)
+  // A tube may have a number as its name; with a state it is meant.
+  if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), json)
+  const count = config.count < 0 ? usualCount : config.count
+  const [tube] = await client.tubes(name)
+  const found: SeenJob[] = []
+  let left = 0
+  for (const state of wanted.filter(state => tube !== undefined && tube[state] > 0)) {
+    const jobs = count === 0 ? [] : await client.first(name, state, Math.min(count, countMax))
+    found.push(...jobs)
+    left += Math.max(0, tube![state] - jobs.length)
+  }
+  if (json === true) printJson(found.map(seenAsJson))
+  else if (found.length + left === 0) printLine(`tube ${name} has no ${state === undefined ? '' : `${state} `}jobs`)
+  else console.log(jobsAsText(found, systemClock.wallMs()))
+  if (left > 0) printNote(`there are ${left} more; see up to ${countMax} of each state with --count N`)
+}
+
+async function peekJob (client: JobClient, id: number, json: boolean | undefined): Promise<void> {
+  const job = await client.find(id)
+  if (job === undefined) throw new CliError(`there is no job ${id}`, exitCode.notFound)
+  if (json === true) printJson(seenAsJson(job))
+  else for (const line of jobAsText(job, systemClock.wallMs())) printLine(line)
+}
+
+export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
+  if (flags.id === true) return await finishJobs(session, flags, 'kick', names)
+  checkTubes(names)
+  const { cluster, config } = session
+  const client = new JobClient(cluster)
+  const kicked: Array<{ readonly tube: string, readonly kicked: number }> = []
+  for (const name of names) {
+    // Where none is buried, a broker would take delayed ones, as beanstalkd does: jobs would be done too early.
+    const { buried } = await findTube(client, config.brokerAddrs, name)
+    const limit = config.count < 0 ? buried : Math.min(buried, config.count)
+    kicked.push({ tube: name, kicked: limit === 0 ? 0 : await client.kick(name, limit) })
+  }
+  if (flags.json === true) printJson(kicked)
+  else for (const { tube, kicked: count } of kicked) printLine(count === 0 ? `tube ${tube} has no buried jobs` : `${plural(count, 'buried job')} of tube ${tube} ${count === 1 ? 'is' : 'are'} ready again`)
+}
+
+/** What can become of a job, by the command. */
+const outcomes = {
+  delete: { to: 'deleted', past: 'deleted' },
+  bury: { to: 'buried', past: 'buried' },
+  kick: { to: 'ready', past: 'kicked' },
+  release: { to: 'ready', past: 'released' },
+  touch: { to: 'extended', past: 'touched' }
+} as const
+
+/** @throws CliError  for those that are in another state, or not there */
+export async function finishJobs ({ cluster }: Session, flags: JobsFlags, command: keyof typeof outcomes, names: readonly string[]): Promise<void> {
+  const ids = parseJobIds(names)
+  const token = parseToken(flags.token)
+  if (token === 0 && (command === 'release' || command === 'touch')) {
+    throw new CliError('only the worker that has a job can do that; use --token TOKEN, as `jobs reserve --then keep` told it', exitCode.usage)
+  }
+  const delayMs = flags.delay === undefined ? 0 : parseJobSpan('--delay', flags.delay)
+  const { to, past } = outcomes[command]
+  const client = new JobClient(cluster)
+  const answers: Array<{ readonly isDone: boolean }> = []
+  for (let at = 0; at < ids.length; at += batchJobsMax) answers.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs }))))
+  const done = ids.filter((_id, i) => answers[i]!.isDone)
+  const left = ids.filter((_id, i) => !answers[i]!.isDone)
+  if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: answers[i]!.isDone })))
+  else for (const id of done) printLine(`job ${id} was ${past}`)
+  if (left.length === 0) return
+  const reasons = await Promise.all(left.slice(0, reasonsMax).map(async id => reasonOf(id, await client.find(id), token)))
+  throw new CliError(`${plural(left.length, 'job')} cannot be ${past}: ${reasons.join('; ')}${left.length > reasonsMax ? '; …' : ''}`, exitCode.refused)
+}
+
+const reasonsMax = 10
+
+function reasonOf (id: number, job: SeenJob | undefined, token: number): string {
+  if (job === undefined) return `there is no job ${id}`
+  if (job.state !== 'reserved') return `job ${id} is ${job.state}${token === 0 ? '' : ', as its time to run was over'}`
+  return `a worker has job ${id}, for ${spanAsText(job.remainingMs)} at least`
+}
+
+export async function pauseTube ({ cluster, config }: Session, { json }: JobsFlags, name: string, duration: string): Promise<void> {
+  checkTubes([name])
+  const pauseMs = parseJobSpan('duration', duration)
+  const client = new JobClient(cluster)
+  if (!await client.pause(name, pauseMs)) await refuseTube(client, config.brokerAddrs, name)
+  if (json === true) printJson({ tube: name, pauseLeftMs: pauseMs })
+  else if (pauseMs === 0) printLine(`tube ${name} is not paused`)
+  else printLine(`tube ${name} is paused until ${pauseAsText(pauseMs, systemClock.wallMs())}; end this with: ${commandLine(`jobs pause ${shellWord(name)} 0`, config.brokerAddrs)}`)
+}

@@ -1,0 +1,115 @@
+/** jobs put: a text, the lines of a file or of stdin, or the whole of it. */
+import { createReadStream } from 'node:fs'
+import { addAbortSignal } from 'node:stream'
+import { RingMQError } from '../../client/errors/error.ts'
+import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'
+import { placeOf, type Session } from '../client-session.ts'
+import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { noteEncoding, openFile, readBytes } from '../terminal/input.ts'
+import { checkOwnId, checkTubes, type JobsFlags, parseJobSpan, parsePriority } from './job-arguments.ts'
+import { LineSplitter } from '../terminal/lines.ts'
+import { printNote } from '../terminal/output.ts'
+import { onStopSignal } from '../stop-signal.ts'
+import { plural } from '../terminal/table.ts'
+
+/** Stored together, or none of them. */
+const batchJobsMax = 1000
+/** No broker takes larger jobs. */
+const bodyBytesMax = 16 * 2 ** 20
+const usualPriority = 1024
+const usualTtrMs = 60_000
+
+export async function putJobs ({ cluster, config }: Session, flags: JobsFlags, tube: string, text: string | undefined): Promise<void> {
+  const { file, whole = false, ownId } = flags
+  if (text !== undefined && (file !== undefined || whole)) throw new CliError('a text excludes --file and --whole', exitCode.usage)
+  if (ownId !== undefined && text === undefined && !whole) throw new CliError('--own-id is for one job; give its text, or use --whole', exitCode.usage)
+  const shape = shapeOf(tube, flags)
+  const path = file === undefined ? undefined : openFile(file).path
+  // Nobody should type lines for a broker that does not answer.
+  await cluster.brokers()
+
+  const stop = new AbortController()
+  let stopCode: number | undefined
+  const allowSignals = onStopSignal(code => {
+    stopCode = code
+    stop.abort()
+  })
+  const client = new JobClient(cluster)
+  /** Jobs that were stored, and those that were sent last. */
+  let [count, open] = [0, 0]
+  try {
+    const bodies = text !== undefined ? [[Buffer.from(text)]] : whole ? wholeOf(inputOf(path, whole, stop.signal)) : linesOf(inputOf(path, whole, stop.signal))
+    for await (const batch of bodies) {
+      open = batch.length
+      const put = await client.put(batch.map(body => ({ ...shape, body })))
+      open = 0
+      count += put.length
+      for (const job of put) show(job, flags)
+    }
+  } catch (error) {
+    const { text, code } = stopCode === undefined ? describeFailure(error, placeOf(config)) : { text: 'stopped', code: stopCode }
+    const isRefused = error instanceof RingMQError && !error.canRetry
+    throw new CliError(`${text}; ${describeStored(count, isRefused ? 0 : open)}`, code)
+  } finally {
+    allowSignals()
+  }
+}
+
+function describeStored (count: number, open: number): string {
+  if (count + open === 0) return 'no job is stored'
+  return `${plural(count, 'job')} ${count === 1 ? 'is' : 'are'} stored${count === 0 ? '' : ` (lines 1 to ${count})`}` +
+    (open === 0 ? '' : `, and perhaps up to ${open} more, which the broker did not answer for`)
+}
+
+function shapeOf (tube: string, { priority, delay, ttr, ownId }: JobsFlags): Omit<NewJob, 'body'> {
+  checkTubes([tube])
+  return {
+    tube,
+    priority: priority === undefined ? usualPriority : parsePriority(priority),
+    delayMs: delay === undefined ? 0 : parseJobSpan('--delay', delay),
+    ttrMs: ttr === undefined ? usualTtrMs : parseJobSpan('--ttr', ttr, 1),
+    uniqueId: ownId === undefined ? undefined : checkOwnId(ownId)
+  }
+}
+
+function show ({ id, isNew }: { readonly id: number, readonly isNew: boolean }, { json, ownId }: JobsFlags): void {
+  console.log(json === true ? JSON.stringify({ id, isNew }) : String(id))
+  if (!isNew && json !== true) printNote(`job ${id} has the own id ${ownId} already; no other one was put`)
+}
+
+function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSignal): AsyncIterable<Buffer> {
+  if (path !== undefined) return createReadStream(path, { highWaterMark: readBytes, signal })
+  if (process.stdin.isTTY) console.error(isWhole ? 'Ctrl-D ends the job' : 'one job a line; Ctrl-D ends')
+  return addAbortSignal(signal, process.stdin)
+}
+
+async function * wholeOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of input) {
+    chunks.push(chunk)
+    bytes += chunk.length
+    if (bytes > bodyBytesMax) throw new RangeError(`the input is longer than ${bodyBytesMax} bytes`)
+  }
+  yield [Buffer.concat(chunks, bytes)]
+}
+
+/** Someone may be typing: the lines of each chunk are on their way before the next one is read. */
+async function * linesOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
+  const splitter = new LineSplitter(bodyBytesMax)
+  let isFirst = true
+  for await (const chunk of input) {
+    if (isFirst) noteEncoding(chunk)
+    isFirst = false
+    let batch: Buffer[] = []
+    for (const line of splitter.lines(chunk)) {
+      batch.push(line)
+      if (batch.length < batchJobsMax) continue
+      yield batch
+      batch = []
+    }
+    if (batch.length > 0) yield batch
+  }
+  const last = splitter.last()
+  if (last !== undefined) yield [last]
+}

@@ -1,0 +1,83 @@
+/** jobs reserve: takes jobs as a worker does, prints them, and says what becomes of them. */
+import { cryptoChance, uint53 } from '../../base/prng.ts'
+import { type ClaimedJob, JobClient } from '../../client/jobs/job-client.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { checkTubes, type JobsFlags, parseJobSpan } from './job-arguments.ts'
+import { jobAsJson } from './jobs-view.ts'
+import { printNote } from '../terminal/output.ts'
+import { onStopSignal } from '../stop-signal.ts'
+import { refuse, spanAsText } from '../terminal/times.ts'
+import { commandLine } from '../version.ts'
+
+/** What becomes of a job that is printed. */
+const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: undefined } as const
+/** Reserved together; they have to be printed before their time to run is over. */
+const batchJobsMax = 100
+const newline = Buffer.from('\n')
+
+export async function reserveJobs ({ cluster, config }: Session, flags: JobsFlags, tubes: readonly string[]): Promise<void> {
+  checkTubes(tubes)
+  const { then = 'delete', waitTimeout, json = false } = flags
+  if (!Object.hasOwn(outcomes, then)) refuse('--then', then, Object.keys(outcomes).join(', '))
+  const to = outcomes[then as keyof typeof outcomes]
+  const countMax = config.count < 0 ? 1 : config.count
+  if (to === 'ready' && countMax > 1) throw new CliError('with --then release, the same job would come again; see several jobs with: jobs peek', exitCode.usage)
+  const waitMs = waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', waitTimeout)
+
+  const stop = new AbortController()
+  const { signal } = stop
+  let stopCode: number | undefined
+  const allowSignals = onStopSignal(code => {
+    stopCode = code
+    stop.abort()
+  })
+  const client = new JobClient(cluster)
+  let [count, hasCome] = [0, false]
+  try {
+    while (count < countMax && !signal.aborted) {
+      const limit = Math.min(countMax - count, batchJobsMax)
+      let token = newToken()
+      let jobs = await client.reserve(tubes, { limit, token })
+      if (jobs.length === 0 && waitMs > 0) {
+        if (count === 0 && process.stderr.isTTY) printNote('waiting for a job; Ctrl-C ends')
+        token = newToken()
+        jobs = await client.reserve(tubes, { limit, token, waitMs, signal })
+      }
+      if (jobs.length === 0) break
+      hasCome = true
+      const isPrinted = !signal.aborted && await print(jobs, json, to === undefined ? token : undefined, signal)
+      const outcome = isPrinted ? to : 'ready'
+      if (outcome !== undefined) await finish(client, jobs, token, outcome)
+      else if (!json) printNote(`when this is done: ${commandLine(`jobs delete ${jobs.map(({ id }) => id).join(' ')} --token ${token}`, config.brokerAddrs)}`)
+      if (!isPrinted) break
+      count += jobs.length
+    }
+  } finally {
+    allowSignals()
+  }
+  if (stopCode !== undefined) throw new CliError('stopped', stopCode)
+  if (!hasCome && countMax > 0) throw new CliError(waitMs === 0 ? 'no job is ready' : `no job was ready within ${spanAsText(waitMs)}`, exitCode.timedOut)
+}
+
+/** From 1 to 2^53 - 1. */
+const newToken = (): number => Math.max(1, uint53(cryptoChance))
+
+/** @returns false: the output is closed, or the command is to stop before somebody has read it */
+async function print (jobs: readonly ClaimedJob[], isJson: boolean, token: number | undefined, signal: AbortSignal): Promise<boolean> {
+  const bytes = Buffer.concat(jobs.flatMap(job => [isJson ? Buffer.from(JSON.stringify({ ...jobAsJson(job), token })) : job.body, newline]))
+  return await new Promise(resolve => {
+    const stopped = (): void => resolve(false)
+    signal.addEventListener('abort', stopped)
+    process.stdout.write(bytes, error => {
+      signal.removeEventListener('abort', stopped)
+      resolve(error == null)
+    })
+  })
+}
+
+async function finish (client: JobClient, jobs: readonly ClaimedJob[], token: number, to: 'deleted' | 'buried' | 'ready'): Promise<void> {
+  const answers = await client.finish(jobs.map(({ id }) => ({ id, token, to })))
+  const late = jobs.filter((_job, i) => !answers[i]!.isDone).map(({ id }) => id)
+  if (late.length > 0) throw new CliError(`the time to run was over before the output was read; other workers can get the same jobs: ${late.join(' ')}`, exitCode.timedOut)
+}

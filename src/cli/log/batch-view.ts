@@ -1,0 +1,76 @@
+/** Record batches as people and programs read them: one line each. */
+import { Codec } from '../../record/compression.ts'
+import { ControlType } from '../../record/control-types.ts'
+import { controlTypeOf } from '../../record/hidden-batch.ts'
+import {
+  baseOffsetOf, baseSequenceOf, batchBytesOf, codecOf, hasProducer, isControl, isTransactional, leaderEpochOf, maxTimestampOf, nextOffsetOf, producerEpochOf, producerIdOf, recordCountOf
+} from '../../record/record-batch.ts'
+import { plural } from '../terminal/table.ts'
+
+const codecs = new Map<number, string>(Object.entries(Codec).map(([name, number]) => [number, name]))
+
+/** What control batches are about. Those of pending messages have entries for delayed messages, half messages or jobs. */
+const kinds: Readonly<Record<number, string>> = {
+  [ControlType.abort]: 'abort',
+  [ControlType.commit]: 'commit',
+  [ControlType.leaderChange]: 'leader-change',
+  [ControlType.configuration]: 'configuration',
+  [ControlType.logStart]: 'log-start',
+  [ControlType.put]: 'pending-put',
+  [ControlType.deliver]: 'pending-deliver',
+  [ControlType.change]: 'pending-change',
+  [ControlType.end]: 'pending-end',
+  [ControlType.carried]: 'pending-carried'
+}
+
+export interface BatchShape {
+  readonly position: number
+  readonly bytes: number
+  readonly firstOffset: number
+  readonly lastOffset: number
+  readonly term: number
+  /** `messages`, or what a control batch is about. */
+  readonly kind: string
+  readonly recordCount: number
+  /** Of the youngest record, milliseconds since 1970; null: none has one. */
+  readonly timestamp: number | null
+  readonly codec: string
+  readonly transactional: boolean
+  readonly producer: { readonly id: number, readonly epoch: number, readonly sequence: number } | null
+}
+
+export function shapeOf (bytes: Uint8Array, at: number, position: number): BatchShape {
+  const timestamp = maxTimestampOf(bytes, at)
+  const type = controlTypeOf(bytes, at)
+  return {
+    position,
+    bytes: batchBytesOf(bytes, at),
+    firstOffset: baseOffsetOf(bytes, at),
+    lastOffset: nextOffsetOf(bytes, at) - 1,
+    term: leaderEpochOf(bytes, at),
+    kind: isControl(bytes, at) ? kinds[type] ?? `control-${type}` : 'messages',
+    recordCount: recordCountOf(bytes, at),
+    timestamp: timestamp < 0 ? null : timestamp,
+    codec: codecs.get(codecOf(bytes, at)) ?? `codec-${codecOf(bytes, at)}`,
+    transactional: isTransactional(bytes, at),
+    producer: hasProducer(bytes, at) ? { id: producerIdOf(bytes, at), epoch: producerEpochOf(bytes, at), sequence: baseSequenceOf(bytes, at) } : null
+  }
+}
+
+export function shapeAsText ({ position, bytes, firstOffset, lastOffset, term, kind, recordCount, timestamp, codec, transactional, producer }: BatchShape): string {
+  return [
+    (firstOffset === lastOffset ? String(firstOffset) : `${firstOffset}-${lastOffset}`).padEnd(15),
+    timeAsText(timestamp).padEnd(24),
+    (kind === 'messages' ? plural(recordCount, 'message') : kind).padEnd(15),
+    `${bytes} B at ${position}`.padEnd(20),
+    `term ${term}`,
+    ...codec === 'none' ? [] : [codec],
+    ...producer === null ? [] : [`producer ${producer.id} epoch ${producer.epoch}${producer.sequence < 0 ? '' : ` sequence ${producer.sequence}`}`],
+    ...transactional && kind === 'messages' ? ['transactional'] : []
+  ].join('  ')
+}
+
+/** Damaged headers may hold any number. */
+export function timeAsText (timestamp: number | null): string {
+  return timestamp === null ? '-' : Math.abs(timestamp) <= 8.64e15 ? new Date(timestamp).toISOString() : String(timestamp)
+}

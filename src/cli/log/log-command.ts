@@ -1,0 +1,77 @@
+/** log inspect: the batches in the files of a partition, as they stand there, and where a file is damaged. It only reads. */
+import { statSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { type Disk, RealDisk } from '../../disk/disk.ts'
+import { type LogPoint, readCheckpoint } from '../../log/checkpoint.ts'
+import { offsetOfName, segmentPath } from '../../log/segment.ts'
+import { LogReport, type ReportFlags } from './log-report.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { say } from '../terminal/output.ts'
+import { type SegmentFile, walkSegment } from './segment-walk.ts'
+import { isStdoutClosed } from '../terminal/stdout.ts'
+import { plural } from '../terminal/table.ts'
+
+export interface InspectFlags extends ReportFlags {
+  readonly records?: boolean
+}
+
+export async function inspectLog (path: string, flags: InspectFlags): Promise<void> {
+  const disk = new RealDisk()
+  const { directory, durable, bases, chosen } = await findSegments(disk, path)
+  const report = new LogReport(flags, flags.records === true ? await import('../messages/record-view.ts') : undefined)
+  let end: number | undefined
+  for (const base of chosen) {
+    const file = await fileOf(disk, directory, base, durable, bases.at(-1)!)
+    if (file === undefined) {
+      end = undefined
+      continue
+    }
+    report.begin(file)
+    if (end !== undefined && end !== base) report.damage(`offsets ${end} to ${base - 1} are missing before this file`)
+    if (durable?.segmentBase === base && file.size < durable.segmentSize) report.damage(`the file has ${file.size} bytes, but had ${durable.segmentSize}`)
+    end = await walkSegment(disk, file, report)
+    if (isStdoutClosed()) return
+  }
+  if (chosen === bases && durable !== undefined && durable.segmentBase > bases.at(-1)!) report.damage(`the file that begins with offset ${durable.segmentBase} is missing`)
+  await report.flush()
+  say(flags, report.summary)
+  if (report.damages > 0) throw new CliError(`${path} is damaged in ${plural(report.damages, 'place')}`, exitCode.damaged)
+}
+
+interface Segments {
+  readonly directory: string
+  /** What was synced; undefined: nobody knows. */
+  readonly durable: LogPoint | undefined
+  /** The first offsets of all segments in the folder, the oldest first. */
+  readonly bases: readonly number[]
+  /** Those that the user means. */
+  readonly chosen: readonly number[]
+}
+
+/** @throws CliError  no segment is there */
+async function findSegments (disk: Disk, path: string): Promise<Segments> {
+  const status = statSync(path, { throwIfNoEntry: false })
+  if (status === undefined) throw new CliError(`there is no file or folder ${path}`, exitCode.notFound)
+  const directory = status.isDirectory() ? path : dirname(path)
+  // First of all: so the files hold what it says, also while a broker writes.
+  const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
+  const names = await disk.list(directory)
+  const bases = names.map(name => offsetOfName(name, 'log')).filter(base => base !== undefined)
+  if (status.isDirectory()) {
+    if (bases.length > 0) return { directory, durable, bases, chosen: bases }
+    const [partition] = names.includes('topics') ? await disk.list(join(path, 'topics')) : []
+    throw new CliError(`${path} has no segments; name the folder of a partition${partition === undefined ? '' : `, such as ${join(path, 'topics', partition)}`}`, exitCode.usage)
+  }
+  const base = offsetOfName(basename(path), 'log')
+  if (base === undefined) throw new CliError(`${path} is no segment; its name is its first offset with 20 digits, such as ${basename(segmentPath('', 0, 'log'))}`, exitCode.usage)
+  return { directory, durable, bases, chosen: [base] }
+}
+
+/** Undefined: retention has deleted it since. */
+async function fileOf (disk: Disk, directory: string, base: number, durable: LogPoint | undefined, newest: number): Promise<SegmentFile | undefined> {
+  const path = segmentPath(directory, base, 'log')
+  const status = await disk.stat(path)
+  if (status === undefined) return undefined
+  const [openBase, openSize] = durable === undefined ? [newest, 0] : [durable.segmentBase, durable.segmentSize]
+  return { path, base, size: status.size, openFrom: base < openBase ? Infinity : base === openBase ? openSize : 0 }
+}

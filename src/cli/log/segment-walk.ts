@@ -1,0 +1,78 @@
+/** Goes through a segment's file batch by batch, whatever state it is in, and tells what is wrong where. A broker may be writing to it. */
+import { setTimeout } from 'node:timers/promises'
+import type { Offset } from '../../base/domain/ids.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { scanFile, walkBatches } from '../../log/scan.ts'
+import { baseOffsetOf, batchBytesOf, BatchFault, nextOffsetOf, validateStoredBatch } from '../../record/record-batch.ts'
+
+export interface SegmentFile {
+  readonly path: string
+  /** The first offset. */
+  readonly base: number
+  readonly size: number
+  /** From this position on a broker may be writing, or have left half a write when it was killed. Infinity: nowhere. */
+  readonly openFrom: number
+}
+
+export interface BatchVisitor {
+  /** @param fault  what is wrong with the batch, if anything is; the bytes are valid during the call */
+  batch (bytes: Uint8Array, at: number, position: number, fault: string | undefined): void
+  /** Nothing can be read from this position on. */
+  unreadable (position: number, reason: string, isDamage: boolean): void
+  /** The next batch waits until {@link flush} is done. */
+  readonly isFull: boolean
+  /** @returns false  to stop */
+  flush (): Promise<boolean>
+}
+
+/** What looks damaged may be a write that is under way: it is looked at again after this time. */
+const writeMs = 100
+
+/** Returns the offset after the last batch; undefined if damage hides it. */
+export async function walkSegment (disk: Disk, { path, base, size, openFrom }: SegmentFile, visitor: BatchVisitor): Promise<number | undefined> {
+  let position = 0
+  let expected: number | undefined = base
+  /** Looked wrong before the last pause. */
+  let suspect = -1
+  /** Is wrong, and shown all the same. */
+  let faulty = -1
+  while (position < size) {
+    const start = position
+    await walkBatches(disk, path, start, size, (bytes, at, found) => {
+      const fault = faultOf(bytes, at, expected)
+      if (fault !== undefined && found !== faulty) return false
+      visitor.batch(bytes, at, found, fault)
+      position = found + batchBytesOf(bytes, at)
+      expected = fault === undefined ? nextOffsetOf(bytes, at) : undefined
+      return !visitor.isFull
+    })
+    if (!await visitor.flush()) return expected
+    if (position > start) continue
+
+    const next = await scanFile(disk, {
+      path, fromPosition: position, fromOffset: (expected ?? base) as Offset, toPosition: size, stopPosition: position + 1, indexIntervalBytes: Infinity, proofDistance: 1
+    })
+    // Zeros that were written ahead.
+    if (!next.fault && next.endPosition === position) return expected
+    if (position >= openFrom && suspect !== position) {
+      suspect = position
+      await setTimeout(writeMs)
+    } else if (position >= openFrom && next.fault && !next.batchAfterFault) {
+      visitor.unreadable(position, 'half a write; the next start of the broker cuts it off', false)
+      return expected
+    } else if (faulty !== position) faulty = position
+    else {
+      visitor.unreadable(position, next.batchAfterFault ? 'no batch begins here, but others follow' : 'no batch begins here', true)
+      return undefined
+    }
+  }
+  return expected
+}
+
+function faultOf (bytes: Uint8Array, at: number, expected: number | undefined): string | undefined {
+  const fault = validateStoredBatch(bytes, at, at + batchBytesOf(bytes, at))
+  if (fault !== BatchFault.none) return fault === BatchFault.crc ? 'the checksum is wrong' : 'the header is wrong'
+  const base = baseOffsetOf(bytes, at)
+  if (expected === undefined || base === expected) return undefined
+  return base < expected ? `offset ${expected} is expected here` : `offsets ${expected} to ${base - 1} are missing before it`
+}

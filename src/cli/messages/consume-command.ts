@@ -1,0 +1,75 @@
+/** consume: the messages of one partition or all, straight from their leaders, as plain lines or as JSON lines. */
+import { type DamagedBatch, messagesIn, readBatches, type ReadPosition } from '../../client/reader/topic-reader.ts'
+import type { Cluster } from '../../client/cluster/cluster.ts'
+import { ClosedError } from '../../client/errors/connection-error.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import type { Session } from '../client-session.ts'
+import { type ConsumeFlags, findRange } from './consume-range.ts'
+import { messageAsJson, printNote } from '../terminal/output.ts'
+import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
+import { onStopSignal } from '../stop-signal.ts'
+import { plural } from '../terminal/table.ts'
+import { commandLine } from '../version.ts'
+
+const newline = Buffer.from('\n')
+/** How soon --follow reads a partition that the topic gets. */
+const growthMs = 5000
+
+/**
+ * Without --follow it ends at what was there when it began. In plain form each message is its bytes and one \n, so a file
+ * of lines comes back byte for byte (one whose last line lacks its \n gains it).
+ */
+export async function consume (session: Session, flags: ConsumeFlags): Promise<void> {
+  const { config, cluster, logger } = session
+  const stop = new AbortController()
+  const { topic: name, positions, grows, isolation, isWanted } = await findRange(session, flags, stop.signal)
+  const countMax = config.count < 0 ? Infinity : config.count
+
+  // Closing the connections also ends a wait for an answer or for a new leader.
+  const allowSignals = onStopSignal(() => {
+    stop.abort()
+    cluster.close()
+  })
+  const output = new GatheredOutput()
+  let count = 0
+  let heldCount = 0
+  try {
+    if (countMax === 0) return
+    for await (const fetched of readBatches(cluster, name, positions, stop.signal, { growthMs: flags.follow === true && grows ? growthMs : undefined, isolation })) {
+      const onDamage = ({ first, last, reason }: DamagedBatch): void => {
+        printNote(`passed over what partition ${fetched.partition} holds at offsets ${first} to ${last}, which cannot be read: ${reason}`)
+      }
+      for (const message of messagesIn(fetched, onDamage)) {
+        if (!isWanted(message)) continue
+        output.write(flags.json === true ? [Buffer.from(JSON.stringify({ topic: name, partition: fetched.partition, ...messageAsJson(message) })), newline] : [message.value ?? Buffer.alloc(0), newline])
+        if (output.isFull) await output.flush()
+        if (++count >= countMax || isStdoutClosed()) stop.abort()
+        if (stop.signal.aborted) break
+      }
+      await output.flush() // whoever watches sees what has come, before the next wait
+      if (stop.signal.aborted) break
+    }
+    if (isolation === 'read-committed' && !stop.signal.aborted) heldCount = await countHeld(cluster, name, positions)
+  } catch (error) {
+    if (!(error instanceof ClosedError)) throw error
+  } finally {
+    allowSignals()
+  }
+  logger?.info({ topic: name, messages: count }, 'messages consumed')
+  if (heldCount > 0) printNote(`note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${commandLine(`transactions list --topic ${name}`, config.brokerAddrs)}`)
+  else if (count === 0 && flags.follow !== true && process.stderr.isTTY) printNote(`no messages in ${name} from there on; see ${commandLine(`describe-topic --topic ${name}`, config.brokerAddrs)}`)
+}
+
+/** Partitions in which the reading has ended at an open transaction. */
+async function countHeld (cluster: Cluster, name: string, positions: readonly ReadPosition[]): Promise<number> {
+  const partitions = positions.map(({ partition }) => partition)
+  try {
+    // In this order, messages that arrive in between do not look as if they were held up.
+    const { topic, offsets } = await cluster.topicWithOffsets(name, () => partitions)
+    const stableEnds = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
+    return positions.filter(({ partition, end }) => end === stableEnds.get(partition) && end < offsets.get(partition)!.end).length
+  } catch (error) {
+    if (error instanceof RingMQError) return 0 // the messages are printed: the command does not fail for a hint
+    throw error
+  }
+}

@@ -1,0 +1,155 @@
+/** produce: one text N times, or the lines of a file or of stdin, each a message, byte for byte. */
+import { createReadStream } from 'node:fs'
+import { addAbortSignal } from 'node:stream'
+import type { ClientConfig } from '../../base/config/client-config.ts'
+import { systemClock } from '../../base/clock.ts'
+import { formatBytes } from '../../base/text/units.ts'
+import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
+import { TopicWriter } from '../../client/producer/topic-writer.ts'
+import { type ClientFlags, placeOf, requireTopic, type Session } from '../client-session.ts'
+import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/input.ts'
+import { LineSplitter } from '../terminal/lines.ts'
+import { printLine, printNote } from '../terminal/output.ts'
+import { showProgress } from '../terminal/progress.ts'
+import { parseAcks, parseCompression } from './produce-arguments.ts'
+import { onStopSignal } from '../stop-signal.ts'
+
+const lineBytesMax = 64 * 2 ** 20
+
+export async function produce ({ config, cluster, logger }: Session, flags: ClientFlags): Promise<void> {
+  const topic = requireTopic(config)
+  const compression = parseCompression(flags.compression ?? 'none')
+  const acks = parseAcks(flags.acks ?? 'all')
+  if (flags.file !== undefined && flags.message !== undefined) throw new CliError('--message and --file exclude each other', exitCode.usage)
+  const file = flags.file === undefined ? undefined : openFile(flags.file)
+  const key = flags.key === undefined ? null : Buffer.from(flags.key)
+  const startedMs = systemClock.monotonicMs()
+  const writer = await TopicWriter.open(cluster, { topic, partition: config.partition < 0 ? undefined : config.partition, acks, compression })
+    .catch((error: unknown) => { throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error })
+  const sender = new Sender(writer, key)
+  const hasText = file === undefined && (config.message !== '' || flags.message !== undefined)
+
+  const stop = new AbortController()
+  let stopCode: number | undefined
+  const allowSignals = onStopSignal(code => {
+    stopCode = code
+    stop.abort()
+  })
+  try {
+    if (hasText) await sendText(Buffer.from(config.message), sender, config.count, stop.signal)
+    else if (file !== undefined) await sendFile(file, sender, config.count, stop.signal)
+    else await sendStdin(writer, sender, config.count, stop.signal)
+    await writer.flush()
+    if (stopCode !== undefined) throw new CliError('stopped', stopCode)
+  } catch (error) {
+    // The writer still sends the messages it has accepted, so that the user can go on with the line after them.
+    await writer.flush().catch(() => {})
+    await writer.settle()
+    const { text, code } = stopCode !== undefined ? { text: 'stopped', code: stopCode } : describe(error, writer, config, !hasText)
+    throw new CliError(`${text}; ${describeStored(writer, sender.messages, !hasText)}`, code)
+  } finally {
+    allowSignals()
+  }
+
+  const seconds = Math.max((systemClock.monotonicMs() - startedMs) / 1000, 0.001)
+  const { messages, bytes } = sender
+  logger?.info({ topic, messages, bytes, seconds }, 'messages produced')
+  const offsets = [...writer.lastOffsets].sort(([a], [b]) => a - b).map(([partition, offset]) => `${partition}:${offset}`)
+  printLine(`produced ${messages} ${messages === 1 ? 'message' : 'messages'} (${formatBytes(bytes)}) to ${topic} in ${seconds.toFixed(2)} s: ` +
+    `${Math.round(messages / seconds)} messages/s, ${formatBytes(Math.round(bytes / seconds))}/s` +
+    (offsets.length === 0 ? '' : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`))
+  const { duplicates } = writer
+  if (duplicates > 0) {
+    printNote(`note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
+      `as topic ${topic} has the setting ringmq.dedup`)
+  }
+}
+
+function describe (error: unknown, { bytesMax }: TopicWriter, config: ClientConfig, isLines: boolean): { readonly text: string, readonly code: number } {
+  if (!(error instanceof MessageTooLargeError)) return describeFailure(error, placeOf(config))
+  const what = isLines ? `line ${error.ordinal}` : 'the message'
+  return { text: `${what} is too long: it has ${error.bytes} bytes, and topic ${config.topic} takes batches of at most ${bytesMax} bytes (max.message.bytes)`, code: exitCode.refused }
+}
+
+/** Says how many messages the topic holds, and which lines of the input they are if that is certain. */
+function describeStored ({ acks, acknowledged, unsure, partitionsUsed }: TopicWriter, offered: number, isLines: boolean): string {
+  const done = acks === 0 ? 'sent' : 'stored'
+  if (acknowledged + unsure === 0) return `no message is ${done}`
+  // Order is kept within a partition only.
+  const areFirst = isLines && acknowledged > 0 && (partitionsUsed === 1 || acknowledged === offered)
+  return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${areFirst ? ` (lines 1 to ${acknowledged})` : ''}` +
+    (unsure === 0 ? '' : `, and perhaps up to ${unsure} more, which the broker did not answer for`)
+}
+
+async function sendText (value: Buffer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
+  const messages = count < 0 ? 1 : count
+  for (let i = 0; i < messages; i++) {
+    if (sender.offer(value)) continue
+    if (signal.aborted) return
+    await sender.waitAndOffer(value)
+  }
+}
+
+async function sendFile ({ path, bytes }: InputFile, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
+  const bar = await showProgress('{bar} {percentage}%  {value}/{total} MiB  {eta_formatted} left', toMib(bytes))
+  try {
+    await sendLines(createReadStream(path, { highWaterMark: readBytes, signal }), sender, count, bytesRead => bar?.update(toMib(bytesRead)))
+  } finally {
+    bar?.stop()
+  }
+}
+
+async function sendStdin (writer: TopicWriter, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
+  if (process.stdin.isTTY) console.error('one message a line; Ctrl-D ends')
+  // Someone may be typing: each chunk is on its way before the next is read.
+  await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => writer.push())
+}
+
+/** Counts what it hands to the writer. */
+class Sender {
+  readonly #writer: TopicWriter
+  readonly #key: Buffer | null
+  nowMs = systemClock.wallMs()
+  messages = 0
+  bytes = 0
+
+  constructor (writer: TopicWriter, key: Buffer | null) {
+    this.#writer = writer
+    this.#key = key
+  }
+
+  offer (value: Uint8Array): boolean {
+    if (!this.#writer.offer(this.#key, value, this.nowMs)) return false
+    this.messages++
+    this.bytes += value.length
+    return true
+  }
+
+  async waitAndOffer (value: Uint8Array): Promise<void> {
+    do await this.#writer.room()
+    while (!this.offer(value))
+    this.nowMs = systemClock.wallMs()
+  }
+}
+
+/** Sends each line of `input`, and what follows the last \n if anything does; at most `count` lines where that is not negative. */
+async function sendLines (input: AsyncIterable<Buffer>, sender: Sender, count: number, afterChunk: (bytesRead: number) => void): Promise<void> {
+  const splitter = new LineSplitter(lineBytesMax)
+  const linesMax = count < 0 ? Infinity : count
+  let bytesRead = 0
+  for await (const chunk of input) {
+    sender.nowMs = systemClock.wallMs()
+    if (bytesRead === 0) noteEncoding(chunk)
+    for (const line of splitter.lines(chunk)) {
+      if (sender.messages >= linesMax) return
+      if (!sender.offer(line)) await sender.waitAndOffer(line)
+    }
+    bytesRead += chunk.length
+    afterChunk(bytesRead)
+  }
+  const last = splitter.last()
+  if (last !== undefined && sender.messages < linesMax && !sender.offer(last)) await sender.waitAndOffer(last)
+}
+
+const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20 * 10) / 10

@@ -1,0 +1,58 @@
+/** What a stored batch holds: its records as text that cannot be taken for anything else, or as JSON. */
+import { isUtf8 } from 'node:buffer'
+import { decodeForeign } from '../../base/encoding/msgpack.ts'
+import { printable } from '../../base/text/printable.ts'
+import { messagesIn, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
+import { controlRecordOf } from '../../record/control-record.ts'
+import { hiddenValueAt } from '../../record/hidden-batch.ts'
+import { isControl } from '../../record/record-batch.ts'
+import { isMarker, markerOf } from '../../record/transaction-marker.ts'
+import { timeAsText } from '../log/batch-view.ts'
+import { messageAsJson } from '../terminal/output.ts'
+
+/** @param batch  a sound one */
+export function recordLines (batch: Uint8Array): string[] {
+  if (isControl(batch, 0)) return [`    ${JSON.stringify(controlOf(batch))}`]
+  const lines: string[] = []
+  for (const { offset, timestamp, key, value, headers } of messagesOf(batch, reason => lines.push(`    cannot be read: ${reason}`))) {
+    const fields = [`key ${bytesAsText(key)}`, `value ${bytesAsText(value)}`, ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${bytesAsText(header.value)}`)]
+    lines.push(`    ${offset}  ${timeAsText(timestamp < 0 ? null : timestamp)}  ${fields.join('  ')}`)
+  }
+  return lines
+}
+
+/** @param batch  a sound one */
+export function recordsAsJson (batch: Uint8Array): object[] {
+  if (isControl(batch, 0)) return [controlOf(batch)]
+  const records: object[] = []
+  for (const message of messagesOf(batch, reason => records.push({ unreadable: reason }))) records.push(messageAsJson(message))
+  return records
+}
+
+function messagesOf (bytes: Uint8Array, onDamage: (reason: string) => void): Iterable<ReceivedMessage> {
+  return messagesIn({ partition: 0, offset: 0, end: Infinity, bytes }, ({ reason }) => onDamage(reason))
+}
+
+/** What brokers tell each other in the batch. */
+function controlOf (batch: Uint8Array): object {
+  if (isMarker(batch, 0)) {
+    const { number, coordinatorTerm } = markerOf(batch)
+    return { number, coordinatorTerm }
+  }
+  const control = controlRecordOf(batch)
+  if (control !== undefined) {
+    const { type, ...fields } = control
+    return fields
+  }
+  // Those of pending messages and jobs begin alike: version, flags, and how many entries follow.
+  const at = hiddenValueAt(batch, 0)
+  return { entries: new DataView(batch.buffer, batch.byteOffset).getUint32(at + 2) }
+}
+
+/** The entries of internal topics are MessagePack. */
+function bytesAsText (bytes: Uint8Array | null): string {
+  if (bytes === null) return 'null'
+  if (isUtf8(bytes)) return printable(JSON.stringify(Buffer.from(bytes).toString('utf8')))
+  const entry = decodeForeign(bytes)
+  return typeof entry === 'object' && entry !== null ? printable(JSON.stringify(entry)) : `base64 ${Buffer.from(bytes).toString('base64')}`
+}

@@ -1,0 +1,77 @@
+/** transactions list, describe, abort: what an operator does when consumers wait for transactions. */
+import { systemClock } from '../../base/clock.ts'
+import { suggestion } from '../../base/text/nearest.ts'
+import { isOpen, openStates, TransactionAdmin, type TransactionInfo } from '../../client/admin/transaction-admin.ts'
+import type { ClientFlags, Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine, say } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { countPartitions, transactionAsJson, transactionAsText, transactionsAsText } from './transaction-view.ts'
+import { commandLine, shellWord } from '../version.ts'
+
+export interface TransactionFlags extends ClientFlags {
+  readonly id?: readonly string[]
+  readonly all?: boolean
+}
+
+export async function listTransactions ({ cluster, config }: Session, { all = false, json }: TransactionFlags): Promise<void> {
+  const admin = new TransactionAdmin(cluster)
+  const found = await admin.list(all ? [] : openStates)
+  const wanted = found.filter(({ topics }) => config.topic === '' || topics.some(({ topic }) => topic === config.topic))
+  wanted.sort((a, b) => (a.startedMs ?? Infinity) - (b.startedMs ?? Infinity) || 0)
+  if (json === true) printJson(wanted.map(transaction => transactionAsJson(transaction)))
+  else if (wanted.length > 0) console.log(transactionsAsText(wanted, await admin.deletedTopics(wanted), systemClock.wallMs()))
+  else printLine(config.topic === '' ? `no ${all ? 'transactional ids' : 'transaction is open'}` : `no transaction holds up ${config.topic}`)
+}
+
+export async function describeTransactions (session: Session, { id: ids = [], json }: TransactionFlags): Promise<void> {
+  if (ids.length === 0 || ids.includes('')) throw new CliError('no transactional id named; use --id ID, and repeat it for more', exitCode.usage)
+  const admin = new TransactionAdmin(session.cluster)
+  const shown = []
+  for (const id of new Set(ids)) {
+    const transaction = await findTransaction(session, admin, id)
+    shown.push({ transaction, held: await admin.held(transaction) })
+  }
+  if (json === true) return printJson(shown.map(({ transaction, held }) => transactionAsJson(transaction, held)))
+  const deleted = await admin.deletedTopics(shown.map(({ transaction }) => transaction))
+  console.log(shown.map(({ transaction, held }) => transactionAsText(transaction, held, deleted, systemClock.wallMs())).join('\n\n'))
+}
+
+export async function abortTransaction (session: Session, flags: TransactionFlags): Promise<void> {
+  const { id: ids = [] } = flags
+  if (ids.length !== 1 || ids[0] === '') throw new CliError(`${ids.length > 1 ? 'more than one' : 'no'} transactional id named; use --id ID once`, exitCode.usage)
+  const admin = new TransactionAdmin(session.cluster)
+  const transaction = await findTransaction(session, admin, ids[0]!)
+  const { id, state } = transaction
+  if (!isOpen(transaction)) throw new CliError(`${id} has no open transaction; the last one ${state === 'CompleteCommit' ? 'was committed' : state === 'CompleteAbort' ? 'was aborted' : 'has not begun'}`, exitCode.refused)
+  if (state !== 'Ongoing') throw new CliError(`the transaction of ${id} was ${state === 'PrepareCommit' ? 'committed' : 'aborted'} already, and ${waitsFor(session, transaction)}`, exitCode.refused)
+  const left = await admin.abort(transaction)
+  const problem = abortProblem(transaction, left)
+  if (problem !== undefined) throw new CliError(`the transaction of ${id} ${problem}`, exitCode.refused)
+  say(flags, `aborted the transaction of ${id}${left?.state === 'PrepareAbort' ? `; ${waitsFor(session, left)}` : ''}`)
+}
+
+/**
+ * The coordinator also accepts the request if the producer has ended the transaction first, so only the state after it
+ * tells the outcome. It describes the same transaction while the epoch has grown by at most one.
+ *
+ * @returns undefined if the transaction was aborted
+ */
+function abortProblem (before: TransactionInfo, after: TransactionInfo | undefined): string | undefined {
+  const epochs = after?.producerId === before.producerId ? after.producerEpoch - before.producerEpoch : Infinity
+  const state = epochs <= 1 ? after!.state : 'Empty'
+  if (state.endsWith('Abort')) return undefined
+  if (state.endsWith('Commit')) return 'was not aborted: its producer committed it first'
+  if (state === 'Ongoing' && epochs === 0) return 'is still open: its coordinator was busy; try again'
+  return 'has ended, but its coordinator no longer knows whether it was committed or aborted'
+}
+
+const waitsFor = ({ config }: Session, { topics }: TransactionInfo): string =>
+  `${plural(countPartitions(topics), 'partition')} still ${countPartitions(topics) === 1 ? 'has' : 'have'} to learn it: see whether they have leaders, with ${commandLine('cluster status', config.brokerAddrs)}`
+
+async function findTransaction ({ config }: Session, admin: TransactionAdmin, id: string): Promise<TransactionInfo> {
+  const transaction = await admin.find(id)
+  if (transaction !== undefined) return transaction
+  const others = (await admin.list([])).map(({ id }) => id)
+  throw new CliError(`there is no transactional id ${shellWord(id)}${suggestion(id, others)}; see ${commandLine('transactions list --all', config.brokerAddrs)}`, exitCode.notFound)
+}

@@ -1,0 +1,221 @@
+/** Makes, changes and shows topics and consumer groups. This is what programs use; the modules that do the work are loaded by the first call. */
+import { leadingBroker } from '../../base/domain/thread-node.ts'
+import { withoutUnit } from '../../base/config/topic-config.ts'
+import { optionsProblem, topicProblem } from '../arguments.ts'
+import type { PartitionInfo } from '../cluster/cluster.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
+import { retrying } from '../deadlines.ts'
+import { invalidArgument } from '../errors/error.ts'
+import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
+import type { OpenClient } from '../open-client.ts'
+import { warnOnce } from '../warnings.ts'
+
+/** What `admin.createTopic` makes. */
+export interface NewTopic {
+  readonly name: string
+  /** The broker's `num_partitions` by default. */
+  readonly partitions?: number | undefined
+  /** Copies of each partition, each on another broker; the broker's `default_replication_factor` by default. */
+  readonly replicas?: number | undefined
+  /** Settings of the topic, such as `{ 'retention.ms': '7d' }`. Durations and sizes may have units. */
+  readonly config?: Readonly<Record<string, string>> | undefined
+}
+
+/** A topic, as `admin.listTopics` lists it. */
+export interface TopicSummary {
+  readonly name: string
+  /** How many it has. */
+  readonly partitions: number
+  /** Copies of each partition. */
+  readonly replicas: number
+}
+
+/** A partition, as `admin.getTopicInfo` shows it. */
+export interface PartitionDetails extends PartitionInfo {
+  /** The offset of its first message. */
+  readonly start: number
+  /** The offset of the next message that it gets. */
+  readonly end: number
+}
+
+/** A topic, as `admin.getTopicInfo` shows it. */
+export interface TopicDetails extends Omit<TopicSummary, 'partitions'> {
+  /** Stays the same for the life of the topic; a new topic of the same name has another one. */
+  readonly id: string
+  readonly partitions: readonly PartitionDetails[]
+  /** What was set for this topic alone. */
+  readonly config: Readonly<Record<string, string>>
+}
+
+/** A consumer group, as `admin.getGroupInfo` shows it. */
+export interface GroupDetails extends Group {
+  /** Where the group goes on in each partition. */
+  readonly offsets: readonly GroupOffset[]
+}
+
+const topicOptions = ['name', 'partitions', 'replicas', 'config'] as const satisfies ReadonlyArray<keyof NewTopic>
+
+/** Makes, changes and shows topics and consumer groups. Every failure is a `RingMQError`. */
+export class Admin {
+  readonly #load: () => Promise<OpenClient>
+
+  /** Programs get theirs from `client.admin()`. @internal */
+  constructor (load: () => Promise<OpenClient>) {
+    this.#load = load
+  }
+
+  /**
+   * Makes a topic, and resolves when all its partitions have leaders.
+   *
+   * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
+   */
+  async createTopic (topic: NewTopic): Promise<void> {
+    if (typeof topic !== 'object' || topic === null) throw invalidArgument('topic', topic, "an object such as { name: 'orders', partitions: 3 }")
+    const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
+    if (problem !== undefined) throw problem
+    const { name, partitions = -1, replicas = -1, config = {} } = topic
+    for (const [what, count] of Object.entries({ partitions, replicas })) if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
+    await this.#run(async ({ router: { cluster } }) => {
+      await cluster.createTopic(name, partitions, replicas, Object.entries(config).map(([name, value]) => setting(name, value)))
+      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(name)))
+    })
+  }
+
+  /** Returns all topics, by name, without those that brokers keep for themselves. */
+  async listTopics (): Promise<TopicSummary[]> {
+    const topics = await this.#read(async ({ router: { cluster } }) => await cluster.topics(null))
+    return topics.filter(({ internal }) => !internal).toSorted((a, b) => a.name < b.name ? -1 : 1)
+      .map(({ name, partitions }) => ({ name, partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 0 }))
+  }
+
+  /**
+   * Returns the leaders, replicas and offsets of a topic's partitions, and its own settings.
+   *
+   * @example const { partitions, config } = await admin.getTopicInfo('orders')
+   */
+  async getTopicInfo (name: string): Promise<TopicDetails> {
+    requireTopic(name)
+    return await this.#read(async ({ router: { cluster } }) => {
+      const { topic: { id, partitions }, offsets } = await cluster.topicWithOffsets(name, ({ partitions }) => partitions.map(({ index }) => index))
+      const settings = await cluster.topicSettings(name)
+      return {
+        name,
+        id,
+        replicas: partitions[0]?.replicas.length ?? 0,
+        partitions: partitions.map(partition => ({ ...partition, leader: leadingBroker(partition), ...offsets.get(partition.index)! })),
+        config: Object.fromEntries(settings.map(({ name, value }) => [name, value]))
+      }
+    })
+  }
+
+  /** Deletes a topic with all its messages. */
+  async deleteTopic (name: string): Promise<void> {
+    await this.#ofTopic(name, async ({ router: { cluster } }) => await cluster.deleteTopic(name))
+  }
+
+  /**
+   * Gives a topic more partitions.
+   *
+   * @param total  how many it has then, with those that are there
+   *
+   * @example await admin.addPartitions('orders', 6)
+   */
+  async addPartitions (name: string, total: number): Promise<void> {
+    if (!isCount(total)) throw invalidArgument('total', total, 'a whole number above the present one')
+    await this.#ofTopic(name, async ({ router }) => {
+      const { addPartitions } = await import('./topic-admin.ts')
+      await addPartitions(router.cluster, name, total)
+    })
+  }
+
+  /**
+   * Changes some settings of a topic, all or none. Null brings back the default.
+   *
+   * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
+   */
+  async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
+    if (typeof config !== 'object' || config === null) throw invalidArgument('config', config, "an object such as { 'retention.ms': '86400000' }")
+    await this.#ofTopic(name, async ({ router: { cluster } }) => await cluster.alterTopicSettings(name, Object.entries(config).map(([name, value]) => value === null ? { name, value } : setting(name, value))))
+  }
+
+  /**
+   * Deletes the messages below an offset of each partition that is named.
+   * @returns the first offset that each of them has then
+   * @example await client.admin().deleteRecords('orders', { 0: 1000 })
+   */
+  async deleteRecords (name: string, below: Readonly<Record<number, number>>): Promise<Record<number, number>> {
+    const offsets = Object.entries(below ?? {}).map(([partition, offset]) => [Number(partition), offset] as const)
+    for (const [partition, offset] of offsets) if (!Number.isSafeInteger(offset) || offset < 0) throw invalidArgument(`below.${partition}`, offset, 'an offset')
+    return await this.#ofTopic(name, async ({ router }) => {
+      const { deleteBelow } = await import('./topic-admin.ts')
+      return Object.fromEntries(await deleteBelow(router.cluster, name, new Map(offsets)))
+    })
+  }
+
+  /** Returns the consumer groups of all brokers, by name. */
+  async listGroups (): Promise<GroupSummary[]> {
+    return await this.#read(async ({ router }) => await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list())
+  }
+
+  /**
+   * Returns a group with its members and committed offsets; undefined if there is none of that name.
+   *
+   * @example const { members, offsets } = await admin.getGroupInfo('mails') ?? {}
+   */
+  async getGroupInfo (group: string): Promise<GroupDetails | undefined> {
+    return await this.#read(async ({ router }) => {
+      const admin = new (await import('./group-admin.ts')).GroupAdmin(router.cluster)
+      const found = await admin.find(group)
+      return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group) }
+    })
+  }
+
+  /** Deletes a group without members, with its offsets. */
+  async deleteGroup (group: string): Promise<void> {
+    await this.#run(async ({ router }) => { await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group) })
+  }
+
+  async #ofTopic<T> (name: string, work: (client: OpenClient) => Promise<T>): Promise<T> {
+    requireTopic(name)
+    return await this.#run(work)
+  }
+
+  /** Runs a change. Repeating it could fail although it is done, so only the search for a live broker is retried. */
+  async #run<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
+    return await this.#admit(async client => {
+      const { cluster } = client.router
+      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.brokers()))
+      return await work(client)
+    })
+  }
+
+  /** Runs work that changes nothing, again if a connection fails. */
+  async #read<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
+    return await this.#admit(async client => await retrying(
+      client.router.cluster.timeoutMs,
+      async inTime => await inTime(work(client)),
+      error => error instanceof ConnectionError
+    ))
+  }
+
+  async #admit<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
+    const client = await this.#load()
+    client.admission.enter(0)
+    try {
+      return await work(client)
+    } finally {
+      client.admission.leave(0)
+    }
+  }
+}
+
+function requireTopic (name: string): void {
+  const problem = topicProblem(name)
+  if (problem !== undefined) throw problem
+}
+
+function setting (name: string, value: string): { name: string, value: string } {
+  return { name, value: withoutUnit(name, String(value), warnOnce) }
+}
+
+const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0

@@ -1,0 +1,195 @@
+/**
+ * What the `group` commands ask of consumer groups. Each group has a coordinator, a broker that may change at any time, and
+ * the groups of one cluster may have different ones.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
+import { describeGroups } from '../../protocol/apis/describe-groups.ts'
+import { listGroups } from '../../protocol/apis/list-groups.ts'
+import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
+import { offsetDelete } from '../../protocol/apis/offset-delete.ts'
+import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'
+import { type AssignedTopic, assignedTopics } from '../consumer/assignment.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { BrokerInfo, Cluster } from '../cluster/cluster.ts'
+import { retrying } from '../deadlines.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
+import { coordinatorOf } from '../cluster/coordinator.ts'
+
+/** A consumer group, as `admin.listGroups` lists it. */
+export interface GroupSummary {
+  /** Its name. */
+  readonly id: string
+  /** `Empty` without members, `Stable` when each has its partitions, or a state in between. */
+  readonly state: string
+  /** The protocol of its consumers: `classic`, or Apache Kafka's newer `consumer`. */
+  readonly type: string
+  /** The broker that keeps its members and offsets. */
+  readonly coordinator: BrokerInfo
+  /** Undefined: the coordinator does not tell, for groups of type `consumer`. */
+  readonly memberCount: number | undefined
+}
+
+/** A consumer in a group. */
+export interface GroupMember {
+  readonly id: string
+  /** The `group.instance.id` of a static member. */
+  readonly instanceId: string | null
+  /** What its program calls itself. */
+  readonly clientId: string
+  /** Where it is connected from. */
+  readonly host: string
+  /** Undefined: its clients write assignments in a form of their own. */
+  readonly assignment: readonly AssignedTopic[] | undefined
+}
+
+export interface Group extends Omit<GroupSummary, 'memberCount'> {
+  /** How the members divide the partitions; empty while they have not agreed. */
+  readonly assignor: string
+  /** Undefined: the coordinator does not tell, for groups of type `consumer`. */
+  readonly members: readonly GroupMember[] | undefined
+}
+
+/** Where a group goes on in a partition: the offset of the next message that it reads. */
+export interface GroupOffset { readonly topic: string, readonly partition: number, readonly offset: number }
+
+/** Groups that a broker is asked about at once. */
+const groupsAtOnce = 500
+/** Of a commit by somebody who is no member. */
+const noGeneration = -1
+
+export class GroupAdmin {
+  readonly #cluster: Cluster
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** The groups of all brokers, by name. */
+  async list (): Promise<GroupSummary[]> {
+    return await this.#retrying(async brokers => {
+      // A group that moves meanwhile may be told by two brokers.
+      const found = new Map<string, GroupSummary>()
+      for (const coordinator of brokers) {
+        const connection = await this.#cluster.to(coordinator.id)
+        const { errorCode, groups } = await connection.ask(listGroups, 5, { typesFilter: ['classic', 'consumer'] })
+        check(errorCode)
+        const counts = await countMembers(connection, groups.filter(({ groupType, groupState }) => isClassic(groupType) && groupState !== 'Empty').map(({ groupId }) => groupId))
+        for (const { groupId, groupState, groupType } of groups) {
+          found.set(groupId, { id: groupId, state: groupState, type: groupType.toLowerCase(), coordinator, memberCount: groupState === 'Empty' ? 0 : counts.get(groupId) })
+        }
+      }
+      return [...found.values()].sort((a, b) => a.id < b.id ? -1 : 1)
+    })
+  }
+
+  /** Returns undefined if there is no such group. */
+  async find (id: string): Promise<Group | undefined> {
+    const found = await this.#askCoordinator(id, async (connection, coordinator) => {
+      const { errorCode, groupState, protocolData, members } = only((await connection.ask(describeGroups, 5, { groups: [id] })).groups)
+      check(errorCode)
+      return {
+        id,
+        state: groupState,
+        type: 'classic',
+        coordinator,
+        assignor: protocolData,
+        members: members.map(({ memberId, groupInstanceId, clientId, clientHost, memberAssignment }) => ({
+          // Brokers write the address as Java does.
+          id: memberId, instanceId: groupInstanceId, clientId, host: clientHost.replace(/^\//, ''), assignment: assignedTopics(memberAssignment)
+        }))
+      }
+    })
+    if (found.state !== 'Dead') return found
+    // The request knows classic groups only: others are as good as dead to it.
+    const other = (await this.list()).find(group => group.id === id && !isClassic(group.type))
+    return other === undefined ? undefined : { ...other, assignor: '', members: undefined }
+  }
+
+  /** All committed offsets, by topic and partition. */
+  async offsets (id: string): Promise<GroupOffset[]> {
+    return await this.#askCoordinator(id, async connection => {
+      const { errorCode, topics } = await connection.ask(offsetFetch, 7, { groupId: id, topics: null })
+      check(errorCode)
+      return topics.flatMap(({ name, partitions }) => partitions.filter(({ committedOffset }) => committedOffset >= 0).map(({ index, committedOffset, errorCode }) => {
+        check(errorCode)
+        return { topic: name, partition: index, offset: committedOffset }
+      })).sort(byPartition)
+    })
+  }
+
+  /** Commits offsets in place of the members. @throws BrokerError  UNKNOWN_MEMBER_ID and others, if the group has members */
+  async commit (id: string, offsets: readonly GroupOffset[]): Promise<void> {
+    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
+      name, partitions: same.map(({ partition, offset }) => ({ index: partition, committedOffset: offset, committedMetadata: '' }))
+    }))
+    await this.#askCoordinator(id, async connection => {
+      refuse((await connection.ask(offsetCommit, 8, { groupId: id, generationIdOrMemberEpoch: noGeneration, memberId: '', topics })).topics)
+    })
+  }
+
+  /** @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics */
+  async deleteOffsets (id: string, offsets: readonly GroupOffset[]): Promise<void> {
+    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({ name, partitions: same.map(({ partition }) => ({ index: partition })) }))
+    await this.#askCoordinator(id, async connection => {
+      const answer = await connection.ask(offsetDelete, 0, { groupId: id, topics })
+      check(answer.errorCode)
+      refuse(answer.topics)
+    })
+  }
+
+  /** A group that has gone meanwhile counts as deleted. @throws BrokerError  NON_EMPTY_GROUP, if it has members */
+  async delete (id: string): Promise<void> {
+    await this.#askCoordinator(id, async connection => {
+      const { errorCode } = only((await connection.ask(deleteGroups, 2, { groupNames: [id] })).results)
+      if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode)
+    })
+  }
+
+  async #askCoordinator<T> (group: string, ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>): Promise<T> {
+    return await this.#retrying(async () => {
+      const coordinator = await coordinatorOf(this.#cluster, 'group', group)
+      return await ask(await this.#cluster.to(coordinator.id), coordinator)
+    })
+  }
+
+  /** Repeats `attempt`, within the timeout, while coordinators move, start or cannot be reached. A cluster that does not answer at all is told at once. */
+  async #retrying<T> (attempt: (brokers: readonly BrokerInfo[]) => Promise<T>): Promise<T> {
+    let known: readonly BrokerInfo[] | undefined = await this.#cluster.brokers()
+    return await retrying(this.#cluster.timeoutMs, async () => {
+      const brokers = known ?? await this.#cluster.brokers()
+      known = undefined
+      return await attempt(brokers)
+    }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION'))
+  }
+}
+
+const isClassic = (type: string): boolean => type.toLowerCase() === 'classic'
+
+export const byPartition = (a: Omit<GroupOffset, 'offset'>, b: Omit<GroupOffset, 'offset'>): number => a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
+
+async function countMembers (connection: Connection, ids: readonly string[]): Promise<Map<string, number>> {
+  const counts = new Map<string, number>()
+  for (let at = 0; at < ids.length; at += groupsAtOnce) {
+    for (const { errorCode, groupId, members } of (await connection.ask(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups) {
+      check(errorCode)
+      counts.set(groupId, members.length)
+    }
+  }
+  return counts
+}
+
+/** The answer about the one thing that was asked for. */
+function only<T> (answers: readonly T[]): T {
+  if (answers.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
+  return answers[0]!
+}
+
+function refuse (topics: ReadonlyArray<{ readonly name: string, readonly partitions: ReadonlyArray<{ readonly index: number, readonly errorCode: number }> }>): void {
+  for (const { name, partitions } of topics) {
+    for (const { index, errorCode } of partitions) {
+      if (errorCode !== ErrorCode.NONE) throw new BrokerError(errorCode, `${name}/${index}: ${new BrokerError(errorCode).message}`)
+    }
+  }
+}

@@ -1,0 +1,37 @@
+/** What operators change of a topic that is there: it gets more partitions, and loses its oldest messages. */
+import { createPartitions } from '../../protocol/apis/create-partitions.ts'
+import { deleteRecords } from '../../protocol/apis/delete-records.ts'
+import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { retrying } from '../deadlines.ts'
+
+/** @param total  of partitions, with those that are there */
+export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
+  await retrying(cluster.timeoutMs, async () => {
+    const { results } = await cluster.askSlow(createPartitions, 3, { topics: [{ name: topic, count: total, assignments: null }], timeoutMs: cluster.timeoutMs, validateOnly: false })
+    for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage)
+  }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+}
+
+/**
+ * Deletes all messages below an offset, for each partition its own. What another leader was asked for in vain is asked for again: it does no harm twice.
+ * @returns the first offset that each partition has then
+ * @throws BrokerError  for the first partition that refuses; others may have lost their messages
+ */
+export async function deleteBelow (cluster: Cluster, topic: string, offsets: ReadonlyMap<number, number>): Promise<Map<number, number>> {
+  const starts = new Map<number, number>()
+  await retrying(cluster.timeoutMs, async inTime => {
+    const { partitions } = await inTime(cluster.topic(topic))
+    const left = [...offsets].filter(([partition]) => !starts.has(partition))
+    for (const [leader, asked] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
+      const wanted = asked.map(([index, offset]) => ({ index, offset }))
+      const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
+      const answer = await inTime(cluster.askSlow(deleteRecords, 2, request, leader))
+      for (const { index, errorCode, lowWatermark } of answer.topics.flatMap(({ partitions }) => partitions)) {
+        checkTopic(topic, errorCode)
+        starts.set(index, lowWatermark)
+      }
+    }
+  }, error => error instanceof BrokerError && error.canRetry)
+  return starts
+}

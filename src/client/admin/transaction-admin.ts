@@ -1,0 +1,155 @@
+/**
+ * What the `transactions` commands ask: the coordinators which transactions there are, and the leaders of partitions how far each of them holds up
+ * consumers that read only what is committed.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import { describeProducers } from '../../protocol/apis/describe-producers.ts'
+import { describeTransactions } from '../../protocol/apis/describe-transactions.ts'
+import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
+import { listTransactions } from '../../protocol/apis/list-transactions.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { BrokerInfo, Cluster } from '../cluster/cluster.ts'
+import { retrying } from '../deadlines.ts'
+import { Coordinator } from '../cluster/coordinator.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
+import type { AssignedTopic } from '../consumer/assignment.ts'
+
+export interface TransactionInfo {
+  readonly id: string
+  /** As Kafka calls it: Ongoing, PrepareCommit, PrepareAbort; Empty, CompleteCommit or CompleteAbort if none is open. */
+  readonly state: string
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly timeoutMs: number
+  /** Milliseconds since 1970; null: none is open. */
+  readonly startedMs: number | null
+  /** Where the open transaction has written, or stored offsets, and is not ended yet. */
+  readonly topics: readonly AssignedTopic[]
+  readonly coordinator: BrokerInfo
+}
+
+/** What an open transaction does to a partition. */
+export interface HeldPartition {
+  readonly topic: string
+  readonly partition: number
+  /** Of the transaction; null: it has written nothing there, or the leader does not tell. */
+  readonly firstOffset: number | null
+  /** Where consumers stop that read only what is committed. Null: nobody leads the partition now. */
+  readonly stableEnd: number | null
+  readonly end: number | null
+}
+
+export const openStates = ['Ongoing', 'PrepareCommit', 'PrepareAbort']
+export const isOpen = ({ state }: Pick<TransactionInfo, 'state'>): boolean => openStates.includes(state)
+
+/** Ids that a coordinator is asked about at once. */
+const idsAtOnce = 500
+const topicIdPattern = /^[0-9a-f]{32}$/
+
+export class TransactionAdmin {
+  readonly #cluster: Cluster
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** The transactional ids of all brokers, by name. @param states  none: all */
+  async list (states: readonly string[]): Promise<TransactionInfo[]> {
+    return await this.#retrying(async () => {
+      // One that moves meanwhile may be told by two brokers.
+      const found = new Map<string, TransactionInfo>()
+      for (const coordinator of await this.#cluster.brokers()) {
+        const connection = await this.#cluster.to(coordinator.id)
+        const { errorCode, transactions } = await connection.ask(listTransactions, 1, { statesFilter: states, producerIdsFilter: [] })
+        check(errorCode)
+        const ids = transactions.map(({ transactionalId }) => transactionalId)
+        for (let at = 0; at < ids.length; at += idsAtOnce) {
+          const described = (await connection.ask(describeTransactions, 0, { transactionalIds: ids.slice(at, at + idsAtOnce) })).transactions
+          for (const row of described) if (row.errorCode === ErrorCode.NONE) found.set(row.transactionalId, infoOf(row, coordinator))
+        }
+      }
+      return [...found.values()].sort((a, b) => a.id < b.id ? -1 : 1)
+    })
+  }
+
+  /** Returns undefined if there is no such id. */
+  async find (id: string): Promise<TransactionInfo | undefined> {
+    return await new Coordinator(this.#cluster, 'transaction', id).ask(async (connection, coordinator) => {
+      const [row] = (await connection.ask(describeTransactions, 0, { transactionalIds: [id] })).transactions
+      if (row === undefined || row.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
+      check(row.errorCode)
+      return infoOf(row, coordinator)
+    })
+  }
+
+  /** Brokers name a deleted topic by its id. Returns these ids: a topic that exists may have a name that looks like one. */
+  async deletedTopics (transactions: readonly TransactionInfo[]): Promise<Set<string>> {
+    const names = new Set(transactions.flatMap(({ topics }) => topics.map(({ topic }) => topic)).filter(name => topicIdPattern.test(name)))
+    if (names.size > 0) for (const { name } of await this.#retrying(async () => await this.#cluster.existingTopics([...names]))) names.delete(name)
+    return names
+  }
+
+  /** Asks the leaders of all partitions that the transaction takes part in. */
+  async held ({ topics, producerId }: TransactionInfo): Promise<HeldPartition[]> {
+    return await this.#retrying(async () => {
+      const known = new Map((await this.#cluster.existingTopics(topics.map(({ topic }) => topic))).map(topic => [topic.name, topic]))
+      const held: HeldPartition[] = []
+      for (const { topic: name, partitions } of topics) {
+        const topic = known.get(name)
+        // Consumers do not read what brokers keep for themselves.
+        const led = topic === undefined || topic.internal ? [] : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)
+        const first = new Map<number, number>()
+        for (const [node, indexes] of Map.groupBy(led, index => topic!.partitions[index]!.leader)) {
+          const answer = await (await this.#cluster.to(node)).ask(describeProducers, 0, { topics: [{ name, partitionIndexes: indexes }] })
+          for (const { index, errorCode, activeProducers } of answer.topics.flatMap(({ partitions }) => partitions)) {
+            check(errorCode)
+            first.set(index, activeProducers.find(producer => producer.producerId === producerId)?.currentTxnStartOffset ?? -1)
+          }
+        }
+        const ends = led.length === 0 ? undefined : await this.#cluster.offsetsAt(topic!, led, -1)
+        const stableEnds = led.length === 0 ? undefined : await this.#cluster.offsetsAt(topic!, led, -1, 'read-committed')
+        for (const partition of partitions) {
+          const firstOffset = first.get(partition) ?? -1
+          held.push({ topic: name, partition, firstOffset: firstOffset < 0 ? null : firstOffset, stableEnd: stableEnds?.get(partition) ?? null, end: ends?.get(partition) ?? null })
+        }
+      }
+      return held
+    })
+  }
+
+  /**
+   * Aborts the transaction that was found, by the coordinator: so all its partitions learn the same. It names the producer's identity, which a later
+   * transaction of the id does not have with producers of today.
+   *
+   * @returns what is left of it: partitions whose leaders do not know it yet
+   */
+  async abort ({ id: transactionalId, producerId, producerEpoch, timeoutMs: transactionTimeoutMs }: TransactionInfo): Promise<TransactionInfo | undefined> {
+    await new Coordinator(this.#cluster, 'transaction', transactionalId).ask(async connection => {
+      const { errorCode } = await connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs, producerId, producerEpoch })
+      // It is aborted, but not all partitions can be reached.
+      if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) check(errorCode)
+    })
+    return await this.find(transactionalId)
+  }
+
+  async #retrying<T> (attempt: () => Promise<T>): Promise<T> {
+    // A cluster that does not answer at all is told at once.
+    await this.#cluster.brokers()
+    return await retrying(this.#cluster.timeoutMs, attempt, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
+  }
+}
+
+function infoOf (row: ResponseToRead<typeof describeTransactions>['transactions'][number], coordinator: BrokerInfo): TransactionInfo {
+  const { transactionalId: id, state, producerId, producerEpoch, timeoutMs, startTimeMs, topics } = row
+  return {
+    id,
+    state,
+    producerId,
+    producerEpoch,
+    timeoutMs,
+    startedMs: startTimeMs < 0 ? null : startTimeMs,
+    topics: topics.map(({ name: topic, partitions }) => ({ topic, partitions: [...partitions].sort((a, b) => a - b) })).sort((a, b) => a.topic < b.topic ? -1 : 1),
+    coordinator
+  }
+}

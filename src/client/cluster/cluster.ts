@@ -1,0 +1,305 @@
+/** What a cluster holds and who leads what, and the connections to its brokers. */
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { createTopics } from '../../protocol/apis/create-topics.ts'
+import { deleteTopics } from '../../protocol/apis/delete-topics.ts'
+import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
+import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
+import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
+import { listOffsets } from '../../protocol/apis/list-offsets.ts'
+import { metadata } from '../../protocol/apis/metadata.ts'
+import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
+import { Connection, type ConnectionOptions, defaultClientId } from './connection.ts'
+import { ClosedError } from '../errors/connection-error.ts'
+import { retrying } from '../deadlines.ts'
+import { type Isolation, isolationLevels } from '../reader/isolation.ts'
+
+export interface PartitionInfo {
+  /** The number of the partition, from 0. */
+  readonly index: number
+  /** The id of the broker that leads it; -1: none. */
+  readonly leader: number
+  /** Grows with each new leader. */
+  readonly leaderEpoch: number
+  /** The ids of the brokers that have a copy. */
+  readonly replicas: readonly number[]
+  /** Those whose copy has all acknowledged messages. */
+  readonly inSync: readonly number[]
+  /** Those that cannot be reached. */
+  readonly offline: readonly number[]
+}
+export interface TopicInfo { readonly name: string, readonly id: string, readonly internal: boolean, readonly partitions: readonly PartitionInfo[] }
+/** A broker, and where clients reach it. */
+export interface BrokerInfo extends HostPort { readonly id: number }
+export interface OffsetRange { readonly start: number, readonly end: number }
+export interface ProducerIdentity { readonly producerId: number, readonly epoch: number }
+
+export interface ClusterOptions {
+  readonly brokers: readonly HostPort[]
+  /** Longest time for a call, with all that is tried again. */
+  readonly timeoutMs: number
+  /** Longest wait for one answer: then the broker may hang, and another is asked. `timeoutMs` by default. */
+  readonly answerMs?: number
+  /** Names the program in each request. */
+  readonly clientId?: string | undefined
+}
+
+/** Most topics an answer of this client's is asked for at once; a list of all comes in one answer whatever its length. */
+const offsetsAtOnce = 1000
+
+/** Of DescribeConfigs. */
+const topicResource = 2
+/** Kafka's default of max.message.bytes, for a broker that does not tell. */
+const usualMessageBytesMax = 1048588
+
+export class Cluster {
+  readonly timeoutMs: number
+  readonly answerMs: number
+  readonly clientId: string
+  readonly #bootstrap: readonly HostPort[]
+  #nodes = new Map<number, HostPort>()
+  /** One for each address. */
+  readonly #connections = new Map<string, Connection>()
+  /** Those of one caller each. */
+  #apart: Connection[] = []
+  readonly #closed = new AbortController()
+
+  constructor (options: ClusterOptions) {
+    this.timeoutMs = options.timeoutMs
+    this.answerMs = options.answerMs ?? options.timeoutMs
+    this.clientId = options.clientId ?? defaultClientId
+    this.#bootstrap = options.brokers
+  }
+
+  /** Aborted, with a {@link ClosedError}, by {@link close}. */
+  get closed (): AbortSignal {
+    return this.#closed.signal
+  }
+
+  /** The first broker that the program has named. */
+  get address (): HostPort {
+    return this.#bootstrap[0]!
+  }
+
+  /** The same cluster, by connections of its own. @param answerMsMax  they do not wait longer for an answer */
+  apart (answerMsMax = Infinity): Cluster {
+    const { timeoutMs, clientId } = this
+    const brokers = [...this.#bootstrap, ...this.#nodes.values()]
+    return new Cluster({ brokers, timeoutMs, clientId, answerMs: Math.min(this.answerMs, answerMsMax) })
+  }
+
+  /** Returns an open connection to any broker, or opens one. @throws ConnectionError  no broker can be reached; the error is that of the first */
+  async any (): Promise<Connection> {
+    const open = [...this.#connections.values()].filter(({ isOpen }) => isOpen).map(({ address }) => address)
+    // A broker that hangs takes connections all the same: where one broke is the last place to go to.
+    const [broken, others] = [true, false].map(wanted => [...this.#bootstrap, ...this.#nodes.values()].filter(address => this.#isBroken(address) === wanted)) as [HostPort[], HostPort[]]
+    let failure: unknown
+    for (const address of [...open, ...others, ...broken]) {
+      try {
+        return await this.#connect(address)
+      } catch (error) {
+        if (error instanceof ClosedError) throw error
+        failure ??= error
+      }
+    }
+    throw failure
+  }
+
+  /** The connection to a broker by its node id, as of the last metadata. @throws ConnectionError */
+  async to (node: number): Promise<Connection> {
+    const { address, namedAs } = this.#addressOf(node)
+    return await this.#connect(address, namedAs)
+  }
+
+  /**
+   * Opens a connection to a broker for the caller alone, as {@link to}: what the broker answers late holds up nobody else.
+   * @param answerMs  0: it may answer at any time
+   */
+  async openTo (node: number, answerMs = this.answerMs): Promise<Connection> {
+    this.closed.throwIfAborted()
+    const { address, namedAs } = this.#addressOf(node)
+    return await this.#openApart(address, { silenceMs: answerMs, node: namedAs })
+  }
+
+  /**
+   * Sends a request that a broker may work on for the whole `timeoutMs`, such as one that creates many partitions.
+   * It gets a connection of its own, because it would hold up the responses to all requests behind it.
+   *
+   * @param node  the broker to ask; any by default
+   */
+  async askSlow<A extends AnyApi> (
+    api: A, version: number, request: RequestToWrite<A>, node?: number
+  ): Promise<ResponseToRead<A>> {
+    const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
+    const connection = await this.#openApart(address, { silenceMs: this.timeoutMs, node: namedAs })
+    try {
+      return await connection.ask(api, version, request)
+    } finally {
+      connection.close()
+    }
+  }
+
+  async #openApart (address: HostPort, options: ConnectionOptions): Promise<Connection> {
+    this.closed.throwIfAborted()
+    const connection = new Connection(address, { ...options, clientId: this.clientId })
+    this.#apart = this.#apart.filter(({ isOpen }) => isOpen).concat(connection)
+    return await connection.opened()
+  }
+
+  /** `namedAs`: undefined if the user gave the address. */
+  #addressOf (node: number): { address: HostPort, namedAs: number | undefined } {
+    const address = this.#nodes.get(node)
+    if (address === undefined) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE)
+    const isFromUser = this.#bootstrap.some(({ host, port }) => host === address.host && port === address.port)
+    return { address, namedAs: isFromUser ? undefined : node }
+  }
+
+  #isBroken (address: HostPort): boolean {
+    return this.#connections.get(formatAddress(address))?.isOpen === false
+  }
+
+  #connect (address: HostPort, node?: number): Promise<Connection> {
+    if (this.closed.aborted) return Promise.reject(new ClosedError())
+    const name = formatAddress(address)
+    let connection = this.#connections.get(name)
+    if (connection === undefined || !connection.isOpen) {
+      const { answerMs: silenceMs, timeoutMs, clientId } = this
+      connection = new Connection(address, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs), node, clientId })
+      // `any` prefers the oldest connection: a new one to a frozen broker looks as good as any other.
+      this.#connections.delete(name)
+      this.#connections.set(name, connection)
+    }
+    return connection.opened()
+  }
+
+  async #metadata (names: readonly string[] | null, create = false, connection?: Connection): Promise<ResponseToRead<typeof metadata>> {
+    const answer = await (connection ?? await this.any()).ask(metadata, 12, { topics: names?.map(name => ({ name })) ?? null, allowAutoTopicCreation: create })
+    this.#nodes = new Map(answer.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
+    return answer
+  }
+
+  /** All brokers that are up. */
+  async brokers (): Promise<BrokerInfo[]> {
+    return (await this.#metadata([])).brokers.map(({ nodeId, host, port }) => ({ id: nodeId, host, port }))
+  }
+
+  /** All topics, or those named. @throws BrokerError for one that is not there, unless `create` lets the broker make it */
+  async topics (names: readonly string[] | null, create = false): Promise<TopicInfo[]> {
+    return (await this.#metadata(names, create)).topics.map(topicInfo)
+  }
+
+  /** Those of the named topics that exist. @param connection  to the broker whose view counts; any by default */
+  async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
+    return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode)).map(topicInfo)
+  }
+
+  /** One topic with a leader for each partition; waits, within the timeout, for one that was created just now. */
+  async topic (name: string, create = false): Promise<TopicInfo> {
+    return retrying(this.timeoutMs, async () => {
+      const [topic] = await this.topics([name], create)
+      if (topic === undefined) throw topicError(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      if (topic.partitions.length === 0 || topic.partitions.some(({ leader }) => leader < 0)) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
+      return topic
+    }, error => error instanceof BrokerError && (error.code === 'LEADER_NOT_AVAILABLE' || (create && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')))
+  }
+
+  async createTopic (name: string, partitions: number, replicas: number, settings: ReadonlyArray<{ name: string, value: string }> = []): Promise<void> {
+    const answer = await this.askSlow(createTopics, 7, { topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }], timeoutMs: this.timeoutMs })
+    for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
+  }
+
+  async deleteTopic (name: string): Promise<void> {
+    const answer = await this.askSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
+    for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
+  }
+
+  /** The settings that were made for this topic alone. */
+  async topicSettings (name: string): Promise<Array<{ name: string, value: string }>> {
+    const topicSource = 1
+    const answer = await (await this.any()).ask(describeConfigs, 4, { resources: [{ resourceType: topicResource, resourceName: name }] })
+    return answer.results.flatMap(result => {
+      checkTopic(name, result.errorCode, result.errorMessage)
+      return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({ name, value: value ?? '' }))
+    })
+  }
+
+  /** Changes some settings of a topic, all or none. A value of null brings back the default. */
+  async alterTopicSettings (topic: string, changes: ReadonlyArray<{ name: string, value: string | null }>): Promise<void> {
+    const [set, remove] = [0, 1]
+    const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
+    await retrying(this.timeoutMs, async () => {
+      const answer = await (await this.any()).ask(incrementalAlterConfigs, 1, { resources: [{ resourceType: topicResource, resourceName: topic, configs }], validateOnly: false })
+      for (const { errorCode, errorMessage } of answer.resources) checkTopic(topic, errorCode, errorMessage)
+    }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
+  }
+
+  /** Largest record batch that a topic takes. */
+  async messageBytesMax (name: string): Promise<number> {
+    const configurationKeys = ['max.message.bytes']
+    const answer = await (await this.any()).ask(describeConfigs, 4, { resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }] })
+    return Number(answer.results[0]?.configs[0]?.value ?? usualMessageBytesMax)
+  }
+
+  /** One topic, and the offsets of the partitions that `choose` returns. If a leader has just changed, asks again within the timeout. */
+  async topicWithOffsets (name: string, choose: (topic: TopicInfo) => readonly number[], isolation?: Isolation): Promise<{ topic: TopicInfo, offsets: Map<number, OffsetRange> }> {
+    return await retrying(this.timeoutMs, async () => {
+      const topic = (await this.topics([name]))[0]!
+      return { topic, offsets: await this.offsets(topic, choose(topic), isolation) }
+    }, error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+  }
+
+  /** First offset and end (exclusive) of each asked partition: with `read-committed` the first offset of what is still open. */
+  async offsets (topic: TopicInfo, partitions: readonly number[], isolation?: Isolation): Promise<Map<number, OffsetRange>> {
+    const [starts, ends] = [await this.offsetsAt(topic, partitions, -2), await this.offsetsAt(topic, partitions, -1, isolation)]
+    return new Map(partitions.map(index => [index, { start: starts.get(index) ?? 0, end: ends.get(index) ?? 0 }]))
+  }
+
+  /**
+   * The offset of each partition's first record from `timestamp` (milliseconds since 1970) or later, -1 where there is none.
+   * @param timestamp  or -1 for the end, exclusive; -2 for the first offset
+   */
+  async offsetsAt (topic: TopicInfo, partitions: readonly number[], timestamp: number, isolation: Isolation = 'read-uncommitted'): Promise<Map<number, number>> {
+    const found = new Map<number, number>()
+    for (const [node, indexes] of Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)) {
+      for (let at = 0; at < indexes.length; at += offsetsAtOnce) {
+        const asked = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
+        const answer = await (await this.to(node)).ask(listOffsets, 6, { isolationLevel: isolationLevels[isolation], topics: [{ name: topic.name, partitions: asked }] })
+        for (const partition of answer.topics.flatMap(({ partitions }) => partitions)) {
+          checkTopic(topic.name, partition.errorCode)
+          found.set(partition.index, partition.offset)
+        }
+      }
+    }
+    return found
+  }
+
+  async producerIdentity (): Promise<ProducerIdentity> {
+    return retrying(this.timeoutMs, async inTime => {
+      const connection = await inTime(this.any())
+      const answer = await inTime(connection.ask(initProducerId, 4, { transactionTimeoutMs: this.timeoutMs }))
+      check(answer.errorCode)
+      return { producerId: answer.producerId, epoch: answer.producerEpoch }
+    })
+  }
+
+  /** Closes all connections at once. Waiting requests fail with a {@link ClosedError}. */
+  close (): void {
+    this.#closed.abort(new ClosedError())
+    for (const connection of [...this.#connections.values(), ...this.#apart]) connection.close()
+  }
+}
+
+/** Errors of a topic that is not there, or cannot be by its name. */
+const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_TOPIC_EXCEPTION])
+
+function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): TopicInfo {
+  checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode)
+  const partitions = topic.partitions.map(({ index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }) => ({
+    index, leader: leaderId, leaderEpoch, replicas: replicaNodes, inSync: isrNodes, offline: offlineReplicas
+  }))
+  return { name: topic.name ?? '', id: dashed(topic.topicId), internal: topic.isInternal, partitions: partitions.sort((a, b) => a.index - b.index) }
+}
+
+/** As other tools write a UUID. */
+const dashed = (uuid: string): string => uuid.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')

@@ -1,0 +1,242 @@
+/**
+ * One connection to a broker. The broker answers requests in the order in which they were sent.
+ *
+ * Two limits apply, and one timer watches both. What the client writes extends neither.
+ * - A broker that sends nothing for `silenceMs` while a response is due may be frozen: the connection breaks.
+ * - A request fails when its own `timeoutMs` have passed, unless its response is arriving. The connection stays.
+ */
+import { connect, type Socket } from 'node:net'
+import { formatAddress, type HostPort } from '../../base/address.ts'
+import { systemClock } from '../../base/clock.ts'
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { lengthBytes, readResponse, writeRequest } from '../../protocol/client-frame.ts'
+import { Reader } from '../../protocol/reader.ts'
+import { Writer } from '../../protocol/writer.ts'
+import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
+import { startDeadline } from '../deadlines.ts'
+import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
+
+/** No broker sends larger answers. The first bytes of an HTTP answer, read as a length, are above this limit. */
+const answerBytesMax = 2 ** 30
+/** Enough to list all replicas of a large cluster's partitions. */
+const answerElementsMax = 2 ** 24
+const writerBytes = 1024
+/** Probes keep an idle connection in the tables of firewalls and NATs, and find a peer that has gone. */
+const keepAliveMs = 60_000
+export const defaultClientId = 'ringmq'
+
+export interface ConnectionOptions {
+  /** Longest silence while it connects and while a response is due; 0: no limit. */
+  readonly silenceMs: number
+  /** Longest wait for the response to one request; by default only `silenceMs` limits it. */
+  readonly timeoutMs?: number | undefined
+  /** The broker that the address belongs to, where another broker named it. */
+  readonly node?: number | undefined
+  readonly clientId?: string | undefined
+}
+
+interface Waiting {
+  readonly correlationId: number
+  readonly read: (reader: Reader) => { readonly correlationId: number, readonly response: unknown }
+  readonly resolve: (response: any) => void
+  readonly reject: (error: Error) => void
+  /** Infinity once it has expired: the entry stays, because its response may still come. */
+  deadlineMs: number
+}
+
+export class Connection {
+  readonly address: HostPort
+  readonly #node: number | undefined
+  readonly #clientId: string
+  readonly #silenceMs: number
+  readonly #timeoutMs: number
+  readonly #socket: Socket
+  #writer = new Writer(writerBytes)
+  /** Oldest request first. Callers bound the number: each waits for its answer before it sends the next request. */
+  readonly #waiting: Waiting[] = []
+  #correlationId = 0
+  /** The beginning of an answer, in the pieces it came in. */
+  #pieces: Buffer[] = []
+  #pieceBytes = 0
+  #failure: Error | undefined
+  /** Requests without a response that the operating system has not taken yet. */
+  #unwritten = 0
+  /** When the broker last showed life, or when the client began to wait for it. */
+  #silentSinceMs = systemClock.monotonicMs()
+  #checkAtMs = Infinity
+  #cancelCheck: (() => void) | undefined
+
+  readonly #opened = Promise.withResolvers<this>()
+
+  /** Starts to connect. Requests can be sent at once. */
+  constructor (address: HostPort, { silenceMs, timeoutMs = Infinity, node, clientId }: ConnectionOptions) {
+    this.address = address
+    this.#node = node
+    this.#clientId = clientId ?? defaultClientId
+    this.#silenceMs = silenceMs === 0 ? Infinity : silenceMs
+    this.#timeoutMs = timeoutMs
+    this.#opened.promise.catch(() => {}) // whoever asks for it hears of it
+    this.#socket = connect({ host: address.host, port: address.port, noDelay: true })
+      .setKeepAlive(true, keepAliveMs)
+      .on('connect', () => {
+        this.#silentSinceMs = systemClock.monotonicMs()
+        this.#opened.resolve(this)
+        if (connectionOpened.hasSubscribers) connectionOpened.publish({ address: formatAddress(address) })
+      })
+      .on('data', chunk => this.#take(chunk as Buffer))
+      .on('error', (error: NodeJS.ErrnoException) => this.#break(error.code ?? error.message, error))
+      .on('close', () => this.#break('ENDED'))
+    this.#checkAt(this.#silentSinceMs + this.#silenceMs)
+  }
+
+  /** Resolves when the broker has taken the connection. @throws ConnectionError */
+  opened (): Promise<this> {
+    return this.#opened.promise
+  }
+
+  get isOpen (): boolean {
+    return this.#failure === undefined
+  }
+
+  /**
+   * @param version  one that the broker offers: it ends the connection at any other
+   * @throws RangeError  the request does not fit into the protocol; nothing was sent
+   */
+  async ask<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
+    return await new Promise((resolve, reject) => {
+      if (this.#failure !== undefined) return reject(this.#failure)
+      const correlationId = this.#send(api, version, request)
+      const deadlineMs = this.#beginToWait()
+      this.#waiting.push({ correlationId, read: reader => readResponse(reader, api, version), resolve, reject, deadlineMs })
+    })
+  }
+
+  /** Sends a request that has no answer. Resolves when the operating system has copied it, so the caller can reuse its buffers. */
+  async tell<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<void> {
+    await new Promise<void>((resolve, reject) => {
+      if (this.#failure !== undefined) return reject(this.#failure)
+      this.#send(api, version, request, error => {
+        this.#unwritten--
+        if (this.#waiting.length === 0) this.#silentSinceMs = systemClock.monotonicMs()
+        if (error != null) this.#break((error as NodeJS.ErrnoException).code ?? error.message, error)
+        // A socket that is destroyed in the middle of a write reports no error for it.
+        if (this.#failure === undefined) resolve()
+        else reject(this.#failure)
+      })
+      this.#beginToWait()
+      this.#unwritten++
+    })
+  }
+
+  close (): void {
+    this.#fail(new ClosedError())
+  }
+
+  get #isWaiting (): boolean {
+    return this.#waiting.length > 0 || this.#unwritten > 0 || this.#socket.connecting
+  }
+
+  /** Returns the deadline of a request that is sent now. */
+  #beginToWait (): number {
+    const nowMs = systemClock.monotonicMs()
+    if (!this.#isWaiting) this.#silentSinceMs = nowMs
+    this.#checkAt(Math.min(this.#silentSinceMs + this.#silenceMs, nowMs + this.#timeoutMs))
+    return nowMs + this.#timeoutMs
+  }
+
+  /** Responses do not cancel the timer, so a busy connection sets one every few seconds and not one for each request. */
+  #checkAt (atMs: number): void {
+    if (atMs >= this.#checkAtMs) return
+    this.#cancelCheck?.()
+    this.#checkAtMs = atMs
+    this.#cancelCheck = startDeadline(atMs, () => this.#check(atMs))
+  }
+
+  /** Judges as of `atMs`. A later limit gets a timer of its own, which notices if the event loop was blocked. */
+  #check (atMs: number): void {
+    this.#checkAtMs = Infinity
+    if (!this.#isWaiting) return
+    let nextMs = this.#silentSinceMs + this.#silenceMs
+    if (nextMs <= atMs) return this.#break('TIMEOUT')
+    // A large response on a slow link may take longer, as long as its bytes keep coming.
+    const arriving = this.#pieceBytes > 0 ? this.#waiting[0] : undefined
+    for (const waiting of this.#waiting) {
+      if (waiting === arriving) continue
+      if (waiting.deadlineMs <= atMs) {
+        waiting.deadlineMs = Infinity
+        waiting.reject(new ConnectionError(this.address, 'TIMEOUT', { node: this.#node }))
+      }
+      nextMs = Math.min(nextMs, waiting.deadlineMs)
+    }
+    this.#checkAt(nextMs)
+  }
+
+  #send<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>, written?: (error?: Error | null) => void): number {
+    const correlationId = this.#correlationId = (this.#correlationId + 1) & 0x7fffffff
+    try {
+      writeRequest(this.#writer, api, version, { correlationId, clientId: this.#clientId }, request)
+    } catch (error) {
+      this.#writer = new Writer(writerBytes) // the other one holds half a request
+      throw error
+    }
+    const parts = this.#writer.finish()
+    this.#socket.cork()
+    for (const [i, part] of parts.entries()) this.#socket.write(part, i === parts.length - 1 ? written : undefined)
+    this.#socket.uncork()
+    return correlationId
+  }
+
+  #take (chunk: Buffer): void {
+    this.#silentSinceMs = systemClock.monotonicMs()
+    this.#pieces.push(chunk)
+    this.#pieceBytes += chunk.length
+    while (this.#failure === undefined) {
+      const frameBytes = this.#frameBytes()
+      if (this.#pieceBytes < frameBytes) return
+      // An answer that arrived in several pieces is copied once, into one buffer. Its byte strings are views of that buffer.
+      const bytes = this.#joined()
+      const waiting = this.#waiting.shift()
+      try {
+        if (waiting === undefined) throw new Error('an answer that nobody asked for')
+        const { correlationId, response } = waiting.read(new Reader(bytes, lengthBytes, frameBytes, answerElementsMax))
+        if (correlationId !== waiting.correlationId) throw new Error('an answer to another request')
+        waiting.resolve(response)
+      } catch (error) {
+        this.#break('GARBLED', error)
+        waiting?.reject(this.#failure!)
+      }
+      this.#pieces = bytes.length === frameBytes ? [] : [bytes.subarray(frameBytes)]
+      this.#pieceBytes -= frameBytes
+    }
+  }
+
+  /** Returns the size of the next answer including its length field, or the size of that field while it is incomplete. */
+  #frameBytes (): number {
+    if (this.#pieceBytes < lengthBytes) return lengthBytes
+    if (this.#pieces[0]!.length < lengthBytes) this.#joined()
+    const length = this.#pieces[0]!.readUInt32BE(0)
+    if (length <= answerBytesMax) return lengthBytes + length
+    this.#break('GARBLED')
+    return Infinity
+  }
+
+  #joined (): Buffer {
+    if (this.#pieces.length > 1) this.#pieces = [Buffer.concat(this.#pieces, this.#pieceBytes)]
+    return this.#pieces[0]!
+  }
+
+  #break (code: string, cause?: unknown): void {
+    this.#fail(new ConnectionError(this.address, code, { node: this.#node, cause }))
+  }
+
+  #fail (failure: Error): void {
+    if (this.#failure !== undefined) return
+    this.#failure = failure
+    this.#opened.reject(failure)
+    this.#cancelCheck?.()
+    this.#socket.destroy()
+    this.#pieces = []
+    for (const { reject } of this.#waiting.splice(0)) reject(failure)
+    if (connectionClosed.hasSubscribers) connectionClosed.publish({ address: formatAddress(this.address), error: failure instanceof ClosedError ? undefined : failure })
+  }
+}

@@ -1,0 +1,37 @@
+/** One question to one partition, by the APIs that have their answers in the same places. */
+import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import type { Outage } from '../deadlines.ts'
+import { askOwn } from './extension-apis.ts'
+import type { KnownTopic, TopicRouter } from './topic-router.ts'
+
+export type PartitionAnswer<A extends AnyApi> = ResponseToRead<A>['topics'][number]['partitions'][number]
+/** Each API takes the part that it knows. */
+interface PartitionQuestion {
+  readonly index: number
+  readonly messages?: readonly object[]
+  readonly afterOffset?: number
+}
+
+/**
+ * Asks the partition's leader; again, if that cannot answer.
+ * @returns undefined if the topic was deleted, even if there is another of its name
+ */
+export async function askPartition<A extends AnyApi> (
+  router: TopicRouter, api: A, topic: KnownTopic, partition: PartitionQuestion, more: Partial<RequestToWrite<A>> = {},
+  outage?: Outage
+): Promise<PartitionAnswer<A> | undefined> {
+  try {
+    return await router.askLeader(topic.name, partition.index, true, async (connection, { id }) => {
+      if (id !== topic.id) return undefined
+      const request = { ...more, topics: [{ topicId: id.replaceAll('-', ''), partitions: [partition] }] } as RequestToWrite<A>
+      const { topics } = await askOwn(connection, api, request) as { topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionAnswer<A>> }> }
+      const answer = topics[0]!.partitions[0]!
+      checkTopic(topic.name, answer.errorCode, answer.errorMessage)
+      return answer
+    }, outage)
+  } catch (error) {
+    if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined
+    throw error
+  }
+}

@@ -1,0 +1,82 @@
+/** Produce and Fetch with record batches as opaque bytes. Both name topics, unless a fetch is given their ids. */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { fetch } from '../../protocol/apis/fetch.ts'
+import { produce } from '../../protocol/apis/produce.ts'
+import { zeroUuid } from '../../protocol/schema.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import type { Connection } from './connection.ts'
+import { type Isolation, isolationLevels } from '../reader/isolation.ts'
+import type { TopicIds } from '../consumer/topic-ids.ts'
+
+const produceVersion = 9
+const fetchVersions = { byName: 12, byId: 13 }
+
+export interface ProduceResult {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+  readonly baseOffset: number
+  /** Messages that the topic's deduplication has left out; 0 unless the request asked for the count. */
+  readonly duplicateCount?: number
+  /** The messages at fault, by their places in the batch. */
+  readonly recordErrors: ReadonlyArray<{ readonly batchIndex: number }>
+}
+
+export interface ProduceOptions {
+  readonly topic: string
+  readonly partition: number
+  readonly acks: number
+  readonly timeoutMs: number
+  readonly transactionalId?: string | undefined
+  /** From 12 on a partition becomes part of the transaction by its first batch. */
+  readonly version?: number
+  readonly countsDuplicates?: boolean
+}
+
+/** Sends one batch to one partition. With acks 0 there is no answer and the result is undefined. */
+export async function produceBatch (connection: Connection, options: ProduceOptions, batch: Uint8Array): Promise<ProduceResult | undefined> {
+  const { topic, partition, acks, timeoutMs, transactionalId, version = produceVersion, countsDuplicates = false } = options
+  const request = { transactionalId: transactionalId ?? null, acks, timeoutMs, countsDuplicates, topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }] }
+  if (acks === 0) return await connection.tell(produce, version, request) as undefined
+  return (await connection.ask(produce, version, request)).topics[0]?.partitions[0]
+}
+
+export interface FetchPosition { readonly partition: number, readonly offset: number }
+
+export interface FetchedPartition {
+  readonly topic: string
+  readonly partition: number
+  readonly errorCode: number
+  /** Whole batches, the first of which may begin below the asked offset; the last may be cut short. */
+  readonly records: Uint8Array
+}
+
+export interface FetchLimits {
+  readonly maxWaitMs: number
+  readonly maxBytes: number
+  readonly partitionMaxBytes: number
+  /** `read-uncommitted` by default. */
+  readonly isolation?: Isolation | undefined
+}
+
+const none = new Uint8Array(0)
+
+/** Reads partitions of one topic, without a session. */
+export async function fetchBatches (connection: Connection, topic: string, positions: readonly FetchPosition[], limits: FetchLimits): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
+  return await fetchTopics(connection, new Map([[topic, positions]]), limits)
+}
+
+/**
+ * Reads partitions of several topics, without a session. The first that holds anything gets at least one batch, however large that is.
+ * @param ids  with them the broker refuses to read a later topic of the same name
+ */
+export async function fetchTopics (connection: Connection, topics: ReadonlyMap<string, readonly FetchPosition[]>, { partitionMaxBytes, isolation = 'read-uncommitted', ...limits }: FetchLimits, ids?: TopicIds): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
+  const asked = Array.from(topics, ([name, positions]) => ({ name, topicId: ids?.get(name) ?? zeroUuid, partitions: positions.map(({ partition, offset }) => ({ index: partition, fetchOffset: offset, partitionMaxBytes })) }))
+  const names = new Map(asked.map(({ topicId, name }) => [topicId, name]))
+  const isById = !names.has(zeroUuid)
+  const { errorCode, topics: answered } = await connection.ask(fetch, isById ? fetchVersions.byId : fetchVersions.byName, { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: asked })
+  const partitions = answered.flatMap(({ name, topicId, partitions }) => partitions.map(({ index: partition, errorCode, records, abortedTransactions }) => {
+    if ((abortedTransactions?.length ?? 0) > 0) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, 'this is not RingMQ, which leaves out what was aborted: messages that were not committed would be shown')
+    return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none }
+  }))
+  return { errorCode, partitions }
+}

@@ -1,0 +1,86 @@
+/** How far a member has come in the partitions of one generation, and the commits that tell its group. */
+import { FinishedOffsets, partitionName } from './finished-offsets.ts'
+import type { Generation, GroupMember } from './group-member.ts'
+import { outlastOutage } from './failure-policy.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
+
+export interface AssignmentOffsetsOptions {
+  /** false: the program commits. */
+  readonly commits: boolean
+  readonly onError: (error: unknown) => void
+}
+
+export class AssignmentOffsets {
+  /** Until it is aborted, commits wait out an outage, so that finished work is not done again. */
+  readonly giveUp: AbortSignal
+  /** Where partitions go on after a `pause` or `seek`, if the program commits. */
+  readonly #positions = new Map<string, NextOffset>()
+  /** The seeks that the program has not committed anything after. A failure goes back to them. */
+  readonly #seeks = new Map<string, NextOffset>()
+  readonly #member: Pick<GroupMember, 'commit' | 'offsets'>
+  readonly #generation: Generation
+  readonly #options: AssignmentOffsetsOptions
+  #finished = new FinishedOffsets()
+
+  constructor (
+    member: Pick<GroupMember, 'commit' | 'offsets'>,
+    generation: Generation,
+    options: AssignmentOffsetsOptions,
+    giveUp: AbortSignal
+  ) {
+    this.#member = member
+    this.#generation = generation
+    this.#options = options
+    this.giveUp = giveUp
+  }
+
+  get finished (): FinishedOffsets {
+    return this.#finished
+  }
+
+  /** The progress that only the program may commit. */
+  get uncommitted (): NextOffset[] {
+    return [...this.#positions.values()]
+  }
+
+  /** Returns where partitions go on, by name. Those that the group has never read are left out. */
+  async load (): Promise<Map<string, NextOffset>> {
+    const committed = await this.#member.offsets(this.#generation)
+    const starts = new Map([...committed, ...this.uncommitted].map(next => [partitionName(next), next]))
+    this.#finished = new FinishedOffsets(starts.values())
+    return starts
+  }
+
+  /** Records that all messages before these offsets are done. */
+  async advance (offsets: readonly NextOffset[]): Promise<void> {
+    await this.#moveTo(offsets.map(next => this.#finished.listedIn(next)))
+  }
+
+  /** Lets partitions go on at these offsets, with every message from there on. */
+  async seek (offsets: readonly NextOffset[]): Promise<void> {
+    if (!this.#options.commits) for (const next of offsets) this.#seeks.set(partitionName(next), next)
+    await this.#moveTo(offsets)
+  }
+
+  /** Commits offsets at the program's request. */
+  async commit (offsets: readonly NextOffset[]): Promise<void> {
+    const replaced = offsets.flatMap(next => this.#seeks.get(partitionName(next)) ?? [])
+    await this.#member.commit(this.#generation, offsets)
+    // A seek that was carried out during the request is newer than the commit, and stays.
+    for (const [name, seek] of this.#seeks) if (replaced.includes(seek)) this.#seeks.delete(name)
+  }
+
+  async #moveTo (offsets: readonly NextOffset[]): Promise<void> {
+    const { commits, onError } = this.#options
+    if (!commits) for (const next of offsets) this.#positions.set(partitionName(next), next)
+    else if (offsets.length > 0) {
+      await outlastOutage(async () => await this.#member.commit(this.#generation, offsets), onError, this.giveUp)
+    }
+  }
+
+  /** After a failure, all messages since the last commit or seek come again. */
+  rewind (): void {
+    this.#positions.clear()
+    for (const [name, seek] of this.#seeks) this.#positions.set(name, seek)
+  }
+}

@@ -1,0 +1,67 @@
+/** Gives messages to a program in portions, one after the other, and commits their offsets behind it, or when the program says so. */
+import { unlessAborted } from '../arguments.ts'
+import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
+import { partitionName } from './finished-offsets.ts'
+import { isGenerationError } from './group-member.ts'
+import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import type { PortionSize } from './batch-size.ts'
+import { notDone } from './pull.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
+
+/** What `consumer.run` tells the work. */
+export interface PortionContext extends WorkContext {
+  /**
+   * Commits the offsets of all messages that the consumer has given out so far, or those of one partition up to a message, inclusive.
+   * @throws RingMQError  if others have the partitions by now: they begin at the last commit
+   */
+  readonly commit: (last?: ConsumedMessage<unknown, unknown>) => Promise<void>
+}
+
+/** The work of `consumer.run`: the messages count as done when it resolves. */
+export type PortionWorker<Key = Buffer, Value = Buffer> = (
+  messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
+  context: PortionContext
+) => unknown
+
+export class PortionWork implements ReadingWork {
+  readonly #reading: Reading
+  readonly #size: PortionSize
+  readonly #work: PortionWorker
+  /** Where partitions go on that have messages without a commit. */
+  readonly #given: Map<string, NextOffset>
+
+  constructor (reading: Reading, size: PortionSize, work: PortionWorker) {
+    this.#reading = reading
+    this.#size = size
+    this.#work = work
+    this.#given = new Map(reading.offsets.uncommitted.map(next => [partitionName(next), next]))
+  }
+
+  get messagesMax (): number {
+    return this.#size.messagesMax
+  }
+
+  async process ({ messages, next }: Portion): Promise<void> {
+    const { context, expired, offsets } = this.#reading
+    for (const offset of next) this.#given.set(partitionName(offset), offset)
+    const given = [...this.#given.values()]
+    const commit = async (last?: ConsumedMessage<unknown, unknown>): Promise<void> => {
+      await this.#commit(last === undefined ? given : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }])
+    }
+    this.#size.begin()
+    try {
+      const outcome = await unlessAborted(expired, async () => await this.#work(messages, { ...context, commit }))
+      if (outcome !== notDone) await offsets.advance(next)
+    } catch (error) {
+      if (context.abandoned.aborted || isGenerationError(error)) this.#size.lost()
+      throw error
+    }
+    this.#size.succeeded(messages.length)
+  }
+
+  async #commit (offsets: readonly NextOffset[]): Promise<void> {
+    if (offsets.length === 0) return
+    await this.#reading.offsets.commit(offsets)
+    for (const next of offsets) if (this.#given.get(partitionName(next)) === next) this.#given.delete(partitionName(next))
+  }
+}

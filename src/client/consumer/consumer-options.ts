@@ -1,0 +1,133 @@
+/** What consumers of groups can be told, and how wrong values are refused. */
+import { allowedDuration, type CallOptions, type Duration, durationMs, optionsProblem } from '../arguments.ts'
+import type { AssignedTopic } from './assignment.ts'
+import { guarded } from '../callbacks.ts'
+import type { ConsumerLoopOptions } from './consumer-loop.ts'
+import type { DeserializerOptions } from './deserializers.ts'
+import { invalidArgument } from '../errors/error.ts'
+import type { Isolation } from '../reader/isolation.ts'
+import { PartitionControl } from './partition-control.ts'
+import { UncommittedError } from './failure-policy.ts'
+import { portedOptions, portedToGroup } from '../ported-options.ts'
+import type { TransactionIdOptions } from '../producer/producer-options.ts'
+
+// With any other result type, TypeScript cannot infer the type of a consumer whose listener refers to that consumer.
+/** Gets the partitions of a consumer. A promise that it returns is awaited. */
+export type AssignmentListener = (topics: readonly AssignedTopic[]) => any
+
+/** What all consumers of groups can be told. */
+export interface GroupOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
+  /** The name of the group: all consumers that share the work. */
+  readonly group: string
+  /** The topics that it reads. */
+  readonly topics: readonly string[]
+  /** Where a partition begins that the group has not read yet: at its first message (`earliest`, the default), or with new ones (`latest`). */
+  readonly start?: 'earliest' | 'latest' | undefined
+  /** Most messages that the work gets at once; 1,000 by default. */
+  readonly maxMessages?: number | undefined
+  /** How often in a row the same messages are tried again when the work fails; 5 by default. After that the call rejects with the work's error. */
+  readonly retries?: number | undefined
+  /** After so long without a sign of life from this consumer, others get its partitions; 30 s by default. */
+  readonly sessionTimeout?: Duration | undefined
+  /**
+   * How long the group waits for this consumer's running handlers when it divides the partitions again; 60 s by default.
+   * Set it above the time of the slowest handler.
+   */
+  readonly rebalanceTimeout?: Duration | undefined
+  /** Called with each failure after which the consumer goes on; by default the process gets a warning. */
+  readonly onError?: ((error: unknown) => void) | undefined
+  /**
+   * Called with the partitions that this consumer has from now on, and awaited before their first message. What it throws counts as work that failed.
+   */
+  readonly onAssigned?: AssignmentListener | undefined
+  /** Called with the partitions that this consumer gives back, once the work under way is done, and awaited before others get them. */
+  readonly onRevoked?: AssignmentListener | undefined
+}
+
+/** Options of `client.consumer()`. */
+export interface ConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value> {
+  /** Which messages of transactions it gets. `read-committed`, the default: those of committed ones only. */
+  readonly isolation?: Isolation | undefined
+  /** `auto`, the default: offsets are committed after the work. `manual`: only the program commits them. */
+  readonly commit?: 'auto' | 'manual' | undefined
+}
+
+/** Options of `client.transactionalConsumer()`. */
+export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value>, TransactionIdOptions {
+  /**
+   * Names this process, such as `billing-1`: after a crash the next one with this name goes on at once. By default it is random: then the
+   * `sessionTimeout` has to pass, and the `timeout` of what the crash left open.
+   */
+  readonly transactionalId?: string | undefined
+}
+
+const groupOptionNames = [
+  'group', 'topics', 'start', 'maxMessages', 'retries', 'sessionTimeout', 'rebalanceTimeout', 'onError', 'onAssigned', 'onRevoked',
+  'deserializers'
+] as const satisfies ReadonlyArray<keyof GroupOptions>
+const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
+const usualMessagesMax = 1000
+const usualRetries = 5
+const usualSessionMs = 30_000
+export const usualRebalanceMs = 60_000
+/** The protocol has 32 bits for these timeouts. */
+const timeoutMsMax = 2 ** 31 - 1
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function loopOptions (given: GroupOptions<unknown, unknown>, moreNames: readonly string[], isolation: Isolation = 'read-committed', rebalanceMs = usualRebalanceMs): ConsumerLoopOptions {
+  if (typeof given !== 'object' || given === null) throw invalidArgument('options', given, "an object such as { group: 'billing', topics: ['orders'] }")
+  const options = portedOptions(given, portedToGroup)
+  const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])
+  if (problem !== undefined) throw problem
+  const { group, topics, start = 'earliest', maxMessages = usualMessagesMax, retries = usualRetries, sessionTimeout = usualSessionMs, onAssigned, onRevoked } = options
+  const warn = (error: unknown): void => {
+    const text = error instanceof UncommittedError ? `: ${error.message}` : ` goes on after a failure: ${String(error)}`
+    process.emitWarning(`group ${group}${text}`, 'RingMQWarning')
+  }
+  const { onError = warn, rebalanceTimeout = rebalanceMs } = options
+  if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
+  if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
+  if (start !== 'earliest' && start !== 'latest') throw invalidArgument('start', start, 'earliest or latest')
+  requireWhole('maxMessages', maxMessages, 1)
+  requireWhole('retries', retries, 0)
+  requireIsolation(isolation)
+  for (const [name, value] of Object.entries({ onError, onAssigned, onRevoked })) {
+    if (value !== undefined && typeof value !== 'function') throw invalidArgument(name, value, 'a function')
+  }
+  return {
+    group,
+    topics: [...new Set(topics)],
+    instanceId: null,
+    isolation,
+    start,
+    messagesMax: maxMessages,
+    retries,
+    commits: true,
+    control: new PartitionControl(),
+    sessionMs: timeoutMsOf('sessionTimeout', sessionTimeout),
+    rebalanceMs: timeoutMsOf('rebalanceTimeout', rebalanceTimeout),
+    onError: guarded(onError),
+    onAssigned: async ({ generation }) => await onAssigned?.(generation.topics),
+    onRevoked: async ({ generation }) => await onRevoked?.(generation.topics)
+  }
+}
+
+function timeoutMsOf (name: string, timeout: Duration): number {
+  const ms = durationMs(timeout)
+  if (ms === undefined || ms < 1 || ms > timeoutMsMax) throw invalidArgument(name, timeout, `${allowedDuration}; at most 24d`)
+  return ms
+}
+
+export function checkCall (work: unknown, options: CallOptions, moreNames: readonly string[] = []): void {
+  if (typeof work !== 'function') throw invalidArgument('work', work, 'a function that is given messages')
+  const problem = optionsProblem(options, ['signal', ...moreNames])
+  if (problem !== undefined) throw problem
+}
+
+export function requireWhole (name: string, value: unknown, least: number): void {
+  if (!Number.isSafeInteger(value) || (value as number) < least) throw invalidArgument(name, value, `a whole number from ${least} on`)
+}
+
+export function requireIsolation (isolation: unknown): void {
+  if (!isolations.includes(isolation)) throw invalidArgument('isolation', isolation, isolations.join(' or '))
+}

@@ -1,0 +1,151 @@
+/** Reads topics as a member of a group, and does the work for each message at least once. */
+import { allowedDuration, type CallOptions, type Duration, durationMs } from '../arguments.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { BeginWork } from './consumer-loop.ts'
+import { checkCall, type ConsumerOptions, loopOptions, requireWhole } from './consumer-options.ts'
+import type { Runs } from '../runs.ts'
+import { Deserializer } from './deserializers.ts'
+import { invalidArgument } from '../errors/error.ts'
+import { GroupConsumer } from './group-consumer.ts'
+import { iterate } from '../reader/iterate.ts'
+import type { ConsumedMessage } from '../reader/message-feed.ts'
+import { type LoopPortion, LoopWork, MessageLoop } from './message-loop.ts'
+import type { MessageWorker } from './ordered-work.ts'
+import type { OpenClient } from '../open-client.ts'
+import { PortionSize } from './batch-size.ts'
+import type { PortionWorker } from './batch-work.ts'
+import { type Offer, Pull } from './pull.ts'
+import { startTimer } from '../timers.ts'
+import { traced } from '../tracing/tracing.ts'
+
+/** Options of `consumer.forEach`. */
+export interface EachOptions extends CallOptions {
+  /** Most messages that are worked on at once; 1 by default. */
+  readonly concurrency?: number | undefined
+  /** What stays in order: the messages of a partition (the default), or only those of a partition with the same key. */
+  readonly orderBy?: 'partition' | 'key' | undefined
+}
+
+interface Polled<Key, Value> {
+  readonly raw: readonly ConsumedMessage[]
+  readonly typed: ReadonlyArray<ConsumedMessage<Key, Value>>
+}
+
+/**
+ * Reads topics together with the others of its group, in one of four ways: {@link run}, {@link forEach}, `for await`, or {@link poll}.
+ *
+ * Every failure is a `RingMQError`, but what the work throws.
+ */
+export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implements AsyncIterable<ConsumedMessage<Key, Value>> {
+  readonly #deserializer: Deserializer<Key, Value>
+  #polled: Pull<Polled<Key, Value>> | undefined
+
+  /** Programs get theirs from `client.consumer()`. @internal */
+  constructor (options: ConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
+    const loop = loopOptions(options, ['isolation', 'commit'], options?.isolation)
+    const { commit = 'auto' } = options
+    if (commit !== 'auto' && commit !== 'manual') throw invalidArgument('commit', commit, 'auto or manual')
+    super({ ...loop, commits: commit === 'auto' }, clientRuns, load)
+    this.#deserializer = new Deserializer(options.deserializers)
+  }
+
+  /**
+   * Has messages worked on in portions until the signal, or until the client or this consumer is closed; then the work under way is finished.
+   * Offsets are committed after the work: what fails, or was under way at a crash, is worked on again.
+   *
+   * @example await consumer.run(async messages => { for (const { key, value } of messages) await store(key, value) })
+   */
+  async run (work: PortionWorker<Key, Value>, options: CallOptions = {}): Promise<void> {
+    checkCall(work, options)
+    const size = this.#portionSize()
+    const typed: PortionWorker = (messages, context) => work(this.#deserializer.all(messages), context)
+    await this.consume(options, async ({ consume, works, router }, signals) => {
+      const tracedWork = traced(this.options.group, typed, router.cluster)
+      await consume(this.options, reading => new works.PortionWork(reading, size, tracedWork), signals)
+    })
+  }
+
+  /**
+   * Has each message worked on by itself, several at once, until the signal, or until the client or this consumer is closed. A message that fails
+   * is tried again and holds up only what has to stay in order with it. Offsets are committed up to the first message that is not done.
+   *
+   * @example await consumer.forEach(async ({ value }) => await sendMail(value), { concurrency: 20, orderBy: 'key' })
+   */
+  async forEach (work: MessageWorker<Key, Value>, options: EachOptions = {}): Promise<void> {
+    checkCall(work, options, ['concurrency', 'orderBy'])
+    const { concurrency = 1, orderBy = 'partition' } = options
+    requireWhole('concurrency', concurrency, 1)
+    if (orderBy !== 'partition' && orderBy !== 'key') throw invalidArgument('orderBy', orderBy, 'partition or key')
+    const order = { ...this.options, concurrency, orderBy }
+    const typed: MessageWorker = (message, context) => work(this.#deserializer.one(message), context)
+    await this.consume(options, async ({ consume, works, router }, signals) => {
+      const tracedWork = traced(this.options.group, typed, router.cluster)
+      await consume(this.options, reading => new works.OrderedWork(reading, order, tracedWork), signals)
+    })
+  }
+
+  /**
+   * Gives messages one by one. Each counts as done when the next one is asked for: the last one before a `break` or an error comes again.
+   *
+   * @example for await (const { key, value } of consumer) await store(key, value)
+   */
+  [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
+    const pull = this.#pull<LoopPortion>(this.options.rebalanceMs, ({ portion }) => portion.messages, offer => reading => new LoopWork(reading, offer))
+    const loop = new MessageLoop(pull)
+    const steps = { ready: () => loop.ready(), next: async () => await loop.next(), leave: async () => await pull.leave() }
+    return iterate(steps, message => this.#deserializer.one(message))
+  }
+
+  /**
+   * Returns the messages that are there, or waits for some; none after the timeout. They count as done with the next call. The first call joins
+   * the group, and {@link close} leaves it.
+   *
+   * @example for (const { value } of await consumer.poll('1s')) await store(value)
+   */
+  async poll (timeout: Duration): Promise<ReadonlyArray<ConsumedMessage<Key, Value>>> {
+    const timeoutMs = durationMs(timeout)
+    if (timeoutMs === undefined) throw invalidArgument('timeout', timeout, allowedDuration)
+    const polled = this.#polled ??= this.#pull(0, ({ raw }) => raw, (offer, { works }) => {
+      const size = this.#portionSize()
+      return reading => new works.PortionWork(reading, size, async raw => await offer({ raw, typed: this.#deserializer.all(raw) }, reading.over))
+    })
+    const timedOut = new AbortController()
+    const cancel = startTimer(timeoutMs, () => timedOut.abort())
+    try {
+      return (await polled.take(timedOut.signal))?.typed ?? []
+    } finally {
+      cancel()
+      if (polled.hasEnded) this.#polled = undefined // the next call begins anew
+    }
+  }
+
+  /**
+   * Commits where the group goes on with a partition, whatever `commit` is set to.
+   *
+   * @param offset  of the first message that is still to be worked on: one above that of the last one
+   * @throws RingMQError  NOT_ASSIGNED: others have the partition by now, and begin at its last commit
+   *
+   * @example await consumer.commitOffset('orders', 0, message.offset + 1)
+   */
+  async commitOffset (topic: string, partition: number, offset: number): Promise<void> {
+    requireWhole('offset', offset, 0)
+    await this.assignmentOf(topic, partition).offsets.commit([{ topic, partition, offset }])
+  }
+
+  #portionSize (): PortionSize {
+    const { messagesMax, sessionMs, rebalanceMs } = this.options
+    return new PortionSize(messagesMax, Math.min(sessionMs, rebalanceMs))
+  }
+
+  /** @param graceMs  how long the program may take for what it was given, after a `close` without a timeout */
+  #pull<T> (graceMs: number, messagesOf: (value: T) => readonly ConsumedMessage[], begin: (offer: Offer<T>, client: OpenClient) => BeginWork): Pull<T> {
+    let cluster: Cluster | undefined
+    const pull: Pull<T> = new Pull(async (offer, signal) => {
+      await this.consume({ signal, pulled: { graceMs, end: () => pull.end() } }, async (client, signals) => {
+        cluster = client.router.cluster
+        await client.consume(this.options, begin(offer, client), signals)
+      })
+    }, async (value, done) => await traced(this.options.group, async (_messages: readonly ConsumedMessage[]) => await done(), cluster)(messagesOf(value)))
+    return pull
+  }
+}

@@ -1,0 +1,48 @@
+/**
+ * Lets the event loop turn between handlers. Handlers that do no I/O follow each other as microtasks, so a backlog would
+ * keep timers, sockets and signals waiting until it ends, and with them heartbeats and commits.
+ *
+ * ```js
+ * while (turns.isDue()) await turns.next()
+ * ```
+ */
+import { systemClock } from '../../base/clock.ts'
+
+const sliceMs = 10
+/** Reading the clock costs a tenth of a fast handler, so it is skipped for a few calls after a streak of fast ones. */
+const fastCalls = 16
+const fastMs = 0.1
+
+export class EventLoopTurns {
+  #sliceEndMs = systemClock.monotonicMs() + sliceMs
+  #checkedAtMs = 0
+  #fastChecks = 0
+  #uncheckedCalls = 0
+  #turn: Promise<void> | undefined
+
+  /** Returns true if the caller must await {@link next} before it calls another handler. */
+  isDue (): boolean {
+    if (this.#uncheckedCalls > 0) {
+      this.#uncheckedCalls--
+      return false
+    }
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs >= this.#sliceEndMs) {
+      this.#fastChecks = 0
+      return true
+    }
+    this.#fastChecks = nowMs - this.#checkedAtMs < fastMs ? this.#fastChecks + 1 : 0
+    if (this.#fastChecks >= fastCalls) this.#uncheckedCalls = fastCalls
+    this.#checkedAtMs = nowMs
+    return false
+  }
+
+  /** Resolves after the event loop has turned. Concurrent callers share the turn, and the slice that follows it. */
+  next (): Promise<void> {
+    return (this.#turn ??= new Promise(resolve => setImmediate(() => {
+      this.#turn = undefined
+      this.#sliceEndMs = systemClock.monotonicMs() + sliceMs
+      resolve()
+    })))
+  }
+}

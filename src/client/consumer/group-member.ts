@@ -1,0 +1,243 @@
+/**
+ * A member of a consumer group: joins, is given partitions for a generation of the group, and says that it lives until that is over.
+ *
+ * ```
+ *  join -> JoinGroup: waits for the other members -> the leader divides the partitions -> SyncGroup -> heartbeats … over -> join again
+ * ```
+ *
+ * Heartbeats go on when a generation is over, until the member joins again or leaves: its handlers may still be running.
+ */
+import { setTimeout } from 'node:timers/promises'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { joinGroup } from '../../protocol/apis/join-group.ts'
+import { leaveGroup } from '../../protocol/apis/leave-group.ts'
+import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
+import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'
+import { syncGroup } from '../../protocol/apis/sync-group.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import { type AssignedTopic, assignedTopics, assignmentBytes, subscribedTopics, subscriptionBytes } from './assignment.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { Coordinator, coordinatorOf } from '../cluster/coordinator.ts'
+import { isRetriable, retrying } from '../deadlines.ts'
+import { GroupSession, type Watched } from './group-session.ts'
+import { assignRanges } from './range-assignor.ts'
+import { untilAborted } from '../timers.ts'
+import { deletedTopics, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
+import { traceCommit } from '../tracing/tracing.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
+
+export interface GroupMemberOptions {
+  readonly group: string
+  readonly topics: readonly string[]
+  /** Who joins with the same one takes this member's place at once; null: nobody does. */
+  readonly instanceId: string | null
+  /** Without a heartbeat for so long the member counts as dead. */
+  readonly sessionMs: number
+  /** How long the others wait for it when a new generation begins. */
+  readonly rebalanceMs: number
+  /** Told when the member loses its session. It never throws. */
+  readonly onError: (error: unknown) => void
+}
+
+export interface Generation {
+  readonly group: string
+  readonly memberId: string
+  readonly instanceId: string | undefined
+  readonly generation: number
+  readonly topics: readonly AssignedTopic[]
+  /** Of these topics when the generation began: all its offsets belong to them. */
+  readonly topicIds: TopicIds
+  /** Aborted as soon as the member has to join again. */
+  readonly over: AbortSignal
+  /** Aborted when the group has gone on without the member, and refuses its commits. */
+  readonly lost: AbortSignal
+}
+
+interface Joined {
+  readonly generation: number
+  readonly topics: readonly AssignedTopic[]
+  readonly topicIds: TopicIds
+  /** What the leader divided: it joins again when there are more partitions. */
+  readonly watched: Watched | undefined
+}
+
+const protocol = { type: 'consumer', assignor: 'range' }
+/** How often to look whether a coordinator that has not answered yet still is the coordinator. */
+const moveCheckMs = 5000
+/** A member that stops does not wait longer for its coordinator: its session ends by itself. */
+const leaveMsMax = 5000
+const rejoinPauseMs = 100
+const commitVersions = { byName: 8, byId: 10 }
+/** The member has lost its partitions, or is about to. */
+const generationErrors: ReadonlySet<string> = new Set(['REBALANCE_IN_PROGRESS', 'ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID'])
+
+export const isGenerationError = (error: unknown): error is BrokerError => error instanceof BrokerError && generationErrors.has(error.code)
+
+export class GroupMember {
+  readonly #cluster: Cluster
+  readonly #options: GroupMemberOptions
+  readonly #coordinator: Coordinator
+  #memberId = ''
+  #session: GroupSession | undefined
+  /** Whether the broker at the other end takes commits by topic id. */
+  readonly #takesIds = new WeakMap<Connection, boolean>()
+
+  constructor (cluster: Cluster, options: GroupMemberOptions) {
+    this.#cluster = cluster
+    this.#options = options
+    this.#coordinator = new Coordinator(cluster, 'group', options.group)
+  }
+
+  /** Resolves when the next generation begins, which can take as long as other members work; undefined at the signal. */
+  async join (stop: AbortSignal): Promise<Generation | undefined> {
+    this.#session?.end()
+    while (!stop.aborted) {
+      try {
+        const joined = await untilAborted(this.#joinAtCoordinator(stop), stop)
+        if (joined === undefined) break
+        const { group, instanceId } = this.#options
+        const { generation, topics, topicIds, watched } = joined
+        const name = { group, memberId: this.#memberId, instanceId: instanceId ?? undefined, generation }
+        const { over, lost } = this.#session = new GroupSession(this.#cluster, name, watched, this.#options)
+        return { ...name, topics, topicIds, over, lost }
+      } catch (error) {
+        if (stop.aborted) break
+        if (!(error instanceof BrokerError) || !(generationErrors.has(error.code) || error.code === 'MEMBER_ID_REQUIRED')) throw error
+        if (error.code === 'UNKNOWN_MEMBER_ID') this.#memberId = ''
+        if (error.code !== 'MEMBER_ID_REQUIRED') await setTimeout(rejoinPauseMs)
+      }
+    }
+    return undefined
+  }
+
+  /** Ends the present generation, as a request was refused with an error for which {@link isGenerationError} holds. */
+  lose (refusal: BrokerError): void {
+    this.#session?.lose(refusal)
+  }
+
+  /** Only the lookups end at the deadline of a retry: a join that was abandoned would go on beside the next one. */
+  async #joinAtCoordinator (stop: AbortSignal): Promise<Joined> {
+    const cluster = this.#cluster
+    return await retrying(cluster.timeoutMs, async inTime => {
+      const { id } = await inTime(coordinatorOf(cluster, 'group', this.#options.group))
+      await inTime(cluster.brokers()) // it may have joined since these were asked for
+      return await this.#joinAt(id, stop)
+    }, error => !stop.aborted && isRetriable(error))
+  }
+
+  /** The answers wait for other members: so this has a connection of its own. */
+  async #joinAt (node: number, stop: AbortSignal): Promise<Joined> {
+    const connection = await this.#cluster.openTo(node, this.#options.rebalanceMs + this.#cluster.answerMs)
+    const moved = new AbortController()
+    const close = (): void => connection.close()
+    stop.addEventListener('abort', close, { once: true })
+    try {
+      stop.throwIfAborted()
+      return await Promise.race([this.#joinOver(connection), this.#untilMoved(node, moved.signal)])
+    } finally {
+      stop.removeEventListener('abort', close)
+      moved.abort()
+      close()
+    }
+  }
+
+  /** Rejects when another broker coordinates the group, as when this one hangs. */
+  async #untilMoved (node: number, signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await setTimeout(moveCheckMs, undefined, { signal })
+      const id = await coordinatorOf(this.#cluster, 'group', this.#options.group).then(({ id }) => id, () => node)
+      if (id !== node) throw new BrokerError(ErrorCode.NOT_COORDINATOR)
+    }
+  }
+
+  async #joinOver (connection: Connection): Promise<Joined> {
+    const { group: groupId, instanceId: groupInstanceId, topics, sessionMs: sessionTimeoutMs, rebalanceMs: rebalanceTimeoutMs } = this.#options
+    const joined = await connection.ask(joinGroup, 7, {
+      groupId, sessionTimeoutMs, rebalanceTimeoutMs, memberId: this.#memberId, groupInstanceId, protocolType: protocol.type, protocols: [{ name: protocol.assignor, metadata: subscriptionBytes(topics) }]
+    })
+    if (joined.memberId !== '') this.#memberId = joined.memberId
+    if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT) {
+      const allowed = "by default they allow '6s' to '30m', and a bare number means milliseconds"
+      throw new BrokerError(joined.errorCode, `sessionTimeout: the brokers refuse ${sessionTimeoutMs} ms; ${allowed}`)
+    }
+    check(joined.errorCode)
+    const isLeader = joined.leader === joined.memberId
+    const { assignments, watched } = isLeader ? await this.#divide(joined.members) : { assignments: [], watched: undefined }
+    const { errorCode, assignment } = await connection.ask(syncGroup, 5, {
+      groupId, generationId: joined.generationId, memberId: this.#memberId, groupInstanceId, protocolType: protocol.type, protocolName: joined.protocolName, assignments
+    })
+    check(errorCode)
+    const assigned = assignedTopics(assignment) ?? []
+    return { generation: joined.generationId, topics: assigned, topicIds: idsOf(await this.#cluster.existingTopics(topicsOf(assigned))), watched }
+  }
+
+  async #divide (members: ResponseToRead<typeof joinGroup>['members']): Promise<{ assignments: Array<{ memberId: string, assignment: Uint8Array }>, watched: Watched }> {
+    const subscribers = members.map(({ memberId: id, groupInstanceId: instanceId, metadata }) => ({ id, instanceId, topics: subscribedTopics(metadata) ?? [] }))
+    const names = [...new Set(subscribers.flatMap(({ topics }) => topics))]
+    const topics = await this.#cluster.existingTopics(names)
+    const assigned = assignRanges(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
+    return {
+      assignments: Array.from(assigned, ([memberId, topics]) => ({ memberId, assignment: assignmentBytes(topics) })),
+      watched: { topics: names, partitionCount: topics.flatMap(({ partitions }) => partitions).length }
+    }
+  }
+
+  /** The committed offsets, also of transactions that are just being committed. Partitions without one are left out. */
+  async offsets ({ topics, topicIds }: Generation): Promise<NextOffset[]> {
+    const asked = topics.map(({ topic: name, partitions: partitionIndexes }) => ({ name, partitionIndexes }))
+    return await this.#coordinator.ask(async connection => {
+      // The request has only names: a coordinator that is behind would answer for an earlier topic.
+      await deletedTopics(this.#cluster, connection, topicsOf(topics), topicIds)
+      const answer = await connection.ask(offsetFetch, 7, { groupId: this.#options.group, topics: asked, requireStable: true })
+      check(answer.errorCode)
+      return answer.topics.flatMap(({ name: topic, partitions }) => partitions.flatMap(({ index: partition, committedOffset: offset, metadata, errorCode }) => {
+        check(errorCode)
+        return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
+      }))
+    })
+  }
+
+  /**
+   * Offsets of a topic that was deleted are left out: brokers would have deleted them with it.
+   * @throws BrokerError  {@link isGenerationError}, if the member has lost its partitions
+   */
+  async commit ({ group: groupId, memberId, instanceId, generation, topicIds }: Generation, offsets: readonly NextOffset[]): Promise<void> {
+    let topics = [...Map.groupBy(offsets, ({ topic }) => topic)].filter(([name]) => topicIds.has(name)).map(([name, same]) => ({
+      name, topicId: topicIds.get(name)!, partitions: same.map(({ partition, offset, metadata = '' }) => ({ index: partition, committedOffset: offset, committedMetadata: metadata }))
+    }))
+    let attempts = 0
+    await traceCommit(groupId, offsets, async () => await this.#coordinator.ask(async connection => {
+      const isById = await this.#commitsById(connection)
+      // A refusal alone does not say that a topic is deleted: the coordinator may not have heard of it yet.
+      if (!isById || attempts++ > 0) {
+        const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
+        topics = topics.filter(({ name }) => !deleted.includes(name))
+      }
+      if (topics.length === 0) return
+      const request = { groupId, generationIdOrMemberEpoch: generation, memberId, groupInstanceId: instanceId ?? null, topics }
+      const answer = await connection.ask(offsetCommit, isById ? commitVersions.byId : commitVersions.byName, request)
+      for (const { errorCode } of answer.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
+    }), this.#cluster)
+  }
+
+  async #commitsById (connection: Connection): Promise<boolean> {
+    if (!this.#takesIds.has(connection)) {
+      const { apiKeys } = await connection.ask(apiVersions, 3, { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' })
+      this.#takesIds.set(connection, apiKeys.some(({ apiKey, maxVersion }) => apiKey === offsetCommit.key && maxVersion >= commitVersions.byId))
+    }
+    return this.#takesIds.get(connection)!
+  }
+
+  /** The others get its partitions at once. If the coordinator cannot be told, they get them when the session ends. */
+  async leave (): Promise<void> {
+    this.#session?.end()
+    if (this.#memberId === '') return
+    const request = { groupId: this.#options.group, members: [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }] }
+    const timeoutMs = Math.min(this.#cluster.answerMs, leaveMsMax)
+    const left = this.#coordinator.ask(async connection => check((await connection.ask(leaveGroup, 4, request)).errorCode), timeoutMs)
+    await untilAborted(left.catch(() => {}), AbortSignal.timeout(timeoutMs))
+  }
+}

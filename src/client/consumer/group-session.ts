@@ -1,0 +1,103 @@
+/** Sends a member's heartbeats for one generation, and tells when the generation is over or the member has lost it. */
+import { systemClock } from '../../base/clock.ts'
+import { heartbeat } from '../../protocol/apis/heartbeat.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { Coordinator } from '../cluster/coordinator.ts'
+import { RingMQError } from '../errors/error.ts'
+import type { Generation, GroupMemberOptions } from './group-member.ts'
+import { sleep } from '../timers.ts'
+
+/** The topics that the leader of a group has divided. It joins again when they get more partitions. */
+export interface Watched { readonly topics: readonly string[], readonly partitionCount: number }
+
+type MemberName = Pick<Generation, 'group' | 'memberId' | 'instanceId' | 'generation'>
+type SessionOptions = Pick<GroupMemberOptions, 'sessionMs' | 'rebalanceMs' | 'onError'>
+
+const heartbeatsASession = 10
+/** Only the response to a heartbeat tells of a rebalance, so a long session must not make them rare. */
+const intervalMsMax = 3000
+/** A silent coordinator leaves time to find the next one within the session. */
+const attemptsASession = 3
+/** How often the leader looks whether a topic has got more partitions. */
+const growthCheckMs = 30_000
+
+export class GroupSession {
+  readonly #cluster: Cluster
+  readonly #name: MemberName
+  readonly #options: SessionOptions
+  readonly #over = new AbortController()
+  readonly #lost = new AbortController()
+  readonly #ended = new AbortController()
+
+  constructor (cluster: Cluster, name: MemberName, watched: Watched | undefined, options: SessionOptions) {
+    // Brokers respond in order: on a shared connection a slow produce request would hold up the heartbeats.
+    this.#cluster = cluster.apart(Math.ceil(options.sessionMs / attemptsASession))
+    this.#name = name
+    this.#options = options
+    this.#beat()
+    if (watched !== undefined) this.#watch(watched)
+  }
+
+  get over (): AbortSignal {
+    return this.#over.signal
+  }
+
+  get lost (): AbortSignal {
+    return this.#lost.signal
+  }
+
+  /** Stops the heartbeats. */
+  end (): void {
+    this.#ended.abort()
+    this.#over.abort()
+    this.#cluster.close()
+  }
+
+  /** The coordinator has refused a request of this generation. */
+  lose (refusal: BrokerError): void {
+    if (this.#ended.signal.aborted) return
+    const { sessionMs, rebalanceMs, onError } = this.#options
+    this.end()
+    this.#lost.abort()
+    onError(new RingMQError(refusal.code, `group ${this.#name.group} has gone on without this consumer, and its uncommitted messages come again; ` +
+      `possible causes: a blocked event loop or a network failure for longer than the sessionTimeout (${sessionMs} ms), ` +
+      `or a handler that took longer than the rebalanceTimeout (${rebalanceMs} ms)`, { canRetry: true, cause: refusal }))
+  }
+
+  async #beat (): Promise<void> {
+    const { group: groupId, generation: generationId, memberId, instanceId = null } = this.#name
+    const request = { groupId, generationId, memberId, groupInstanceId: instanceId }
+    const { sessionMs, rebalanceMs, onError } = this.#options
+    const intervalMs = Math.min(Math.min(sessionMs, rebalanceMs) / heartbeatsASession, intervalMsMax)
+    const coordinator = new Coordinator(this.#cluster, 'group', groupId)
+    let heardAtMs = systemClock.monotonicMs()
+    while (await this.#lasts(intervalMs)) {
+      try {
+        await coordinator.ask(async connection => check((await connection.ask(heartbeat, 4, request)).errorCode), this.#cluster.answerMs)
+      } catch (error) {
+        if (!(error instanceof BrokerError) || error.canRetry) {
+          if (this.over.aborted || systemClock.monotonicMs() - heardAtMs < sessionMs) continue
+          // Others may have the partitions by now. Or they do not, as a new coordinator starts all sessions again.
+          onError(new RingMQError('TIMEOUT', `the coordinator of group ${groupId} has not responded for the sessionTimeout ` +
+            `(${sessionMs} ms); the consumer takes no messages until it has joined again`, { canRetry: true, cause: error }))
+        } else if (error.code !== 'REBALANCE_IN_PROGRESS') return this.lose(error)
+        this.#over.abort()
+      }
+      heardAtMs = systemClock.monotonicMs()
+    }
+  }
+
+  async #watch ({ topics: names, partitionCount }: Watched): Promise<void> {
+    while (await this.#lasts(growthCheckMs)) {
+      const topics = await this.#cluster.existingTopics(names).catch(() => undefined)
+      if (topics !== undefined && topics.flatMap(({ partitions }) => partitions).length !== partitionCount) this.#over.abort()
+    }
+  }
+
+  /** Waits, and returns false if the session has ended meanwhile. */
+  async #lasts (ms: number): Promise<boolean> {
+    await sleep(ms, this.#ended.signal)
+    return !this.#ended.signal.aborted
+  }
+}

@@ -1,0 +1,47 @@
+/** What a program has asked of a consumer's partitions with `pause`, `resume` and `seek`. It outlasts rebalances. */
+import type { AssignedPartition } from './assignment.ts'
+import { partitionName } from './finished-offsets.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
+
+export class PartitionControl {
+  /** Whether it is paused, by `TOPIC/PARTITION`, `TOPIC/`, or the empty text for all. The longest key decides. */
+  readonly #pauses = new Map<string, boolean>()
+  /** Topics that are paused together with another one. */
+  readonly #followed = new Map<string, string>()
+  readonly #seeks = new Map<string, NextOffset>()
+  /** Called after each change. */
+  readonly listeners = new Set<() => void>()
+
+  isPaused ({ topic: read, partition }: AssignedPartition): boolean {
+    const topic = this.#followed.get(read) ?? read
+    const pauses = this.#pauses
+    return pauses.get(partitionName({ topic, partition })) ?? pauses.get(`${topic}/`) ?? pauses.get('') ?? false
+  }
+
+  setPaused (isPaused: boolean, topic: string | undefined, partition: number | undefined): void {
+    const name = topic === undefined ? '' : `${topic}/${partition ?? ''}`
+    if (partition === undefined) for (const key of this.#pauses.keys()) if (key.startsWith(name)) this.#pauses.delete(key)
+    this.#pauses.set(name, isPaused)
+    for (const listener of this.listeners) listener()
+  }
+
+  /** Pauses and resumes the partitions of `topic` together with those of `origin`. */
+  follow (topic: string, origin: string): void {
+    this.#followed.set(topic, origin)
+  }
+
+  seek (next: NextOffset): void {
+    this.#seeks.set(partitionName(next), next)
+    for (const listener of this.listeners) listener()
+  }
+
+  /** Returns the seeks in these partitions that are still to be carried out. */
+  seeksIn (partitions: readonly AssignedPartition[]): NextOffset[] {
+    return partitions.flatMap(partition => this.#seeks.get(partitionName(partition)) ?? [])
+  }
+
+  /** Forgets these seeks, but not later ones in the same partitions. */
+  forget (seeks: readonly NextOffset[]): void {
+    for (const next of seeks) if (this.#seeks.get(partitionName(next)) === next) this.#seeks.delete(partitionName(next))
+  }
+}

@@ -1,0 +1,116 @@
+/** Asks partitions about their delayed and half messages, and changes those. What is asked in one turn of the event loop travels together. */
+import { DelayProblem, delayProblemText } from '../../base/domain/delay-problem.ts'
+import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
+import type { ResponseToRead } from '../../protocol/api.ts'
+import { delayedCancel } from '../../protocol/apis/delayed-cancel.ts'
+import { delayedQuery } from '../../protocol/apis/delayed-query.ts'
+import { delayedReschedule } from '../../protocol/apis/delayed-reschedule.ts'
+import { halfCommit } from '../../protocol/apis/half-commit.ts'
+import { halfRollback } from '../../protocol/apis/half-rollback.ts'
+import type { Admission } from '../producer/admission.ts'
+import { askPartition } from '../cluster/partition-request.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import { retrying } from '../deadlines.ts'
+import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
+import { Lane, Lanes, type Load } from '../producer/accumulator.ts'
+import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
+import { keyPartition } from '../../base/encoding/murmur2.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+
+const apis = { query: delayedQuery, cancel: delayedCancel, reschedule: delayedReschedule, commit: halfCommit, rollback: halfRollback } as const
+type Action = keyof typeof apis
+
+interface Asked { readonly offset: number, readonly ownId: string | null, readonly dueMs: number }
+export type PendingRow = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]['messages'][number]
+
+/** Of one request. */
+const askedMax = 1000
+
+export class DelayedMessages {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
+  readonly #lanes: Readonly<Record<Action, Lanes<Asked[], readonly PendingRow[]>>> = { query: new Lanes(), cancel: new Lanes(), reschedule: new Lanes(), commit: new Lanes(), rollback: new Lanes() }
+
+  constructor (router: TopicRouter, admission: Admission) {
+    this.#router = router
+    this.#admission = admission
+  }
+
+  /** Asks about one message, or changes it. @param dueMs  for `reschedule` */
+  async ask (action: Action, name: MessagePlace | OwnName, dueMs = -1): Promise<DelayedMessage> {
+    this.#admission.enter(0)
+    try {
+      const topic = this.#knownTopic(name) ?? await this.#findTopic(name)
+      if (topic === undefined) return unknown(name, undefined)
+      const partition = 'ownId' in name ? keyPartition(Buffer.from(name.ownId), topic.partitions.length) : name.partition
+      if (partition >= topic.partitions.length) return unknown(name, topic)
+      const asked = 'ownId' in name ? { offset: -1, ownId: name.ownId, dueMs } : { offset: name.offset, ownId: null, dueMs }
+      const { batch, answered } = this.#filling(action, topic, partition)
+      const index = batch.push(asked) - 1
+      let row = (await answered)[index]
+      if (row !== undefined && isRetriable(row.errorCode)) row = await this.#askAgain(action, topic, partition, asked)
+      if (row === undefined) return unknown(name, undefined)
+      check(row.errorCode, row.errorCode === ErrorCode.POLICY_VIOLATION ? delayProblemText(DelayProblem.tooLate) : null)
+      return describe(topic, partition, row)
+    } finally {
+      this.#admission.leave(0)
+    }
+  }
+
+  /** The partition could not do it for this one message at that moment. */
+  async #askAgain (action: Action, topic: KnownTopic, partition: number, asked: Asked): Promise<PendingRow | undefined> {
+    return await retrying(this.#router.cluster.timeoutMs, async () => {
+      const { batch, answered } = this.#filling(action, topic, partition)
+      const index = batch.push(asked) - 1
+      const row = (await answered)[index]
+      if (row !== undefined) check(row.errorCode)
+      return row
+    }, error => error instanceof BrokerError && error.canRetry)
+  }
+
+  #knownTopic (name: MessagePlace | OwnName): KnownTopic | undefined {
+    return 'ownId' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
+  }
+
+  /** Returns undefined if no topic has ids like that. @throws BrokerError  if none has the name */
+  async #findTopic (name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
+    return 'ownId' in name ? await this.#router.find(name.topic, false) : await this.#router.findByPrefix(name.topicPrefix)
+  }
+
+  #filling (action: Action, topic: KnownTopic, partition: number): Load<Asked[], readonly PendingRow[]> {
+    const lanes = this.#lanes[action]
+    const lane = lanes.get(topic.id, partition) ?? lanes.add(topic.id, partition, new Lane<Asked[], readonly PendingRow[]>(() => [], async (messages, outage) => {
+      const answer = await askPartition(this.#router, apis[action], topic, { index: partition, messages }, {}, outage)
+      return answer?.messages ?? []
+    }, this.#router.cluster.timeoutMs))
+    const load = lane.filling
+    return load.batch.length < askedMax ? load : lane.next()
+  }
+}
+
+function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): DelayedMessage {
+  return {
+    id: 'ownId' in name ? null : formatMessageId(name),
+    ownId: 'ownId' in name ? name.ownId : null,
+    topic: topic?.name ?? null,
+    partition: topic === undefined || 'ownId' in name ? null : name.partition,
+    state: 'unknown',
+    due: null,
+    bytes: 0,
+    deliveredOffset: null
+  }
+}
+
+/** What users are told of a message. */
+export function describe ({ id, name }: KnownTopic, partition: number, { offset, ownId, state, dueMs, bytes, deliveredOffset }: PendingRow): DelayedMessage {
+  return {
+    id: offset < 0 ? null : messageIdPrefix(id, partition) + offset,
+    ownId,
+    topic: name,
+    partition,
+    state: stateNames[state] ?? 'unknown',
+    due: dueMs < 0 ? null : new Date(dueMs),
+    bytes,
+    deliveredOffset: deliveredOffset < 0 ? null : deliveredOffset
+  }
+}

@@ -1,0 +1,214 @@
+/** What programs do with delayed messages. It checks what they give; the modules that do the work are loaded by the first call. */
+import { delayLevels } from '../../base/domain/delay-levels.ts'
+import {
+  allowedDuration, allowedMoment, type Bytes, type CallOptions, type Duration, durationMs, type HeaderValue, type Moment,
+  momentMs, optionsProblem, type ProduceMessage, type RawMessage, requireMoment, topicProblem, unlessAborted
+} from '../arguments.ts'
+import type { DelayedMessage, DelayedStats, MessageName } from './delayed-message.ts'
+import type { DelayedReports } from './delayed-list.ts'
+import type { DelayedMessages } from './delayed-messages.ts'
+import type { Delay, DelayedWriter } from './delayed-writer.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import type { LazyParts } from '../producer/lazy-parts.ts'
+import { parseMessageId } from './message-id.ts'
+import { messageToSendProblem, namedPartition, produceFields } from '../producer/message-to-send.ts'
+import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
+import { warnOnce } from '../warnings.ts'
+
+/** A usual delay, by its length or by its number from 1 to 18. */
+export type DelayLevel = typeof delayLevels[number] | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18
+
+/** Options of the calls that send a delayed message. */
+export interface DelayOptions extends CallOptions {
+  /**
+   * An id of your own, 1 to 255 bytes: while a message with this id is pending, another one is refused with the code `DUPLICATE_RESOURCE`.
+   * It chooses the partition, in place of the message's `key` and `partition`.
+   */
+  readonly ownId?: string | undefined
+}
+
+/** Options of `delayedProducer.list`. */
+export interface ListOptions extends CallOptions {
+  readonly topic: string
+  /** Only messages that are due then or later. */
+  readonly from?: Moment | undefined
+  /** Only messages that are due before that. */
+  readonly until?: Moment | undefined
+}
+
+/** Options of `delayedProducer.stats`. */
+export interface DelayedStatsOptions extends CallOptions {
+  /** All topics by default. */
+  readonly topic?: string | undefined
+}
+
+/** The parts that do the work. */
+export interface DelayedParts {
+  readonly writer: DelayedWriter
+  readonly messages: DelayedMessages
+  readonly reports: DelayedReports
+}
+
+/** Sends messages that are delivered later, to any topic. Every failure is a `RingMQError`. */
+export class DelayedProducer<Key = Bytes, Value = Bytes> {
+  readonly #parts: LazyParts<DelayedParts>
+  readonly #serializers: AnySerializers | undefined
+
+  /** Programs get theirs from `client.delayedProducer()`. @internal */
+  constructor (parts: LazyParts<DelayedParts>, serializers?: AnySerializers) {
+    this.#parts = parts
+    this.#serializers = serializers
+  }
+
+  /** Returns a producer that shares the batches of this one. @internal */
+  serializing<K, V> (serializers: AnySerializers | undefined): DelayedProducer<K, V> {
+    if (serializers === undefined) return this as DelayedProducer<never, never> as DelayedProducer<K, V>
+    return new DelayedProducer(this.#parts, checkSerializers(serializers))
+  }
+
+  /**
+   * Delivers a message after one of the usual delays, counted from its arrival at the broker.
+   * @returns the message's id, once it is stored
+   *
+   * @example const { id } = await delayed.produceDelayed({ topic: 'orders', value: 'check payment' }, '30m')
+   */
+  produceDelayed (message: ProduceMessage<Key, Value, HeaderValue>, level: DelayLevel, options?: DelayOptions): Promise<{ id: string }> {
+    const number = typeof level === 'number' ? level : delayLevels.indexOf(level) + 1
+    if (delayLevels[number - 1] === undefined) return Promise.reject(invalidArgument('level', level, `1 to 18, or one of ${delayLevels.join(', ')}; produceDelayedAfter takes any other delay`))
+    return this.#put(message, 'ringmq-delay-level', number, options)
+  }
+
+  /**
+   * Delivers a message at a time; at once if that has passed.
+   *
+   * @example await delayed.produceDelayedAt({ topic: 'orders', value: 'happy new year' }, new Date('2027-01-01'))
+   */
+  produceDelayedAt (message: ProduceMessage<Key, Value, HeaderValue>, at: Moment, options?: DelayOptions): Promise<{ id: string }> {
+    const atMs = momentMs(at)
+    if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
+    return this.#put(message, 'ringmq-deliver-at', atMs, options)
+  }
+
+  /**
+   * Delivers a message after any delay, counted from its arrival at the broker.
+   *
+   * @example await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
+   */
+  produceDelayedAfter (message: ProduceMessage<Key, Value, HeaderValue>, delay: Duration, options?: DelayOptions): Promise<{ id: string }> {
+    const delayMs = durationMs(delay)
+    if (delayMs === undefined) return Promise.reject(invalidArgument('delay', delay, allowedDuration))
+    return this.#put(message, 'ringmq-delay-ms', delayMs, options)
+  }
+
+  /** The same as {@link produceDelayedAt}. */
+  sendDelayed (message: ProduceMessage<Key, Value, HeaderValue>, deliveryTime: Moment, options?: DelayOptions): Promise<{ id: string }> {
+    return this.produceDelayedAt(message, deliveryTime, options)
+  }
+
+  /**
+   * Tells what became of a message.
+   *
+   * @param message  its id, or its topic and own id
+   *
+   * @example const { state, due } = await delayed.query({ topic: 'orders', ownId: 'order-17' })
+   */
+  query (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+    return this.#ask('query', message, undefined, options)
+  }
+
+  /**
+   * Cancels a message. The state in the answer says whether that was possible: `cancelled`, or how it had ended before.
+   *
+   * @example const { state } = await delayed.cancel(id)
+   */
+  cancel (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+    return this.#ask('cancel', message, undefined, options)
+  }
+
+  /**
+   * Gives a message another time. The state in the answer says whether that was possible: `waiting`, or how it had ended before.
+   *
+   * @example await delayed.reschedule(id, Date.now() + 60_000)
+   */
+  reschedule (message: MessageName, at: Moment, options?: CallOptions): Promise<DelayedMessage> {
+    const atMs = momentMs(at)
+    if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
+    return this.#ask('reschedule', message, atMs, options)
+  }
+
+  /**
+   * Lists the messages of a topic that wait, in the order in which they are due.
+   *
+   * @example for await (const { id, due } of delayed.list({ topic: 'orders' })) console.log(id, due)
+   */
+  async * list (options: ListOptions): AsyncGenerator<DelayedMessage, void, undefined> {
+    const { topic, from, until, signal } = options ?? {}
+    const problem = topicProblem(topic) ?? optionsProblem(options, listOptionNames)
+    if (problem !== undefined) throw problem
+    const range = { fromMs: from === undefined ? 0 : requireMoment('from', from), untilMs: until === undefined ? -1 : requireMoment('until', until) }
+    const messages = await unlessAborted(signal, () => this.#parts.use(async ({ reports }) => reports.list(topic, range)))
+    for (;;) {
+      const { done, value } = await unlessAborted(signal, () => messages.next())
+      if (done === true) return
+      yield value
+    }
+  }
+
+  /**
+   * Counts the delayed messages of a topic, or of all topics.
+   *
+   * @example const { pending, nextDue } = await delayed.stats({ topic: 'orders' })
+   */
+  async stats (options: DelayedStatsOptions = {}): Promise<DelayedStats> {
+    if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
+    const { topic, signal } = options
+    const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
+    if (problem !== undefined) throw problem
+    return await unlessAborted(signal, () => this.#parts.use(({ reports }) => reports.stats(topic)))
+  }
+
+  /** Not an async function: there may be 100,000 of these a second, and each promise costs. */
+  #put (given: ProduceMessage<Key, Value, HeaderValue>, header: Delay['header'], value: number, options: DelayOptions | undefined): Promise<{ id: string }> {
+    const ownId = options?.ownId
+    let message: RawMessage
+    try {
+      message = serialized(given, this.#serializers)
+    } catch (problem) {
+      return Promise.reject(problem)
+    }
+    const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ?? (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
+      ('ownId' in message ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options behind the delay') : undefined)
+    if (problem !== undefined) return Promise.reject(problem)
+    if (ownId !== undefined && namedPartition(message, 'key') !== undefined) {
+      warnOnce('the partition of a delayed message with an ownId has no effect: the own id chooses the partition')
+    }
+    const delay = { header, value, ownId }
+    const { loaded } = this.#parts
+    if (loaded !== undefined && options?.signal === undefined) return loaded.writer.put(message, delay)
+    return unlessAborted(options?.signal, () => this.#parts.use(({ writer }) => writer.put(message, delay)))
+  }
+
+  #ask (action: 'query' | 'cancel' | 'reschedule', name: MessageName, dueMs: number | undefined, options: CallOptions | undefined): Promise<DelayedMessage> {
+    const place = typeof name === 'string' ? parseMessageId(name) : name
+    if (place === undefined) return Promise.reject(invalidArgument('id', name, 'the id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: { topic, ownId }'))
+    const problem = (typeof name === 'string' ? undefined : topicProblem(name?.topic) ?? ownIdProblem(name.ownId)) ?? optionsProblem(options, callOptionNames)
+    if (problem !== undefined) return Promise.reject(problem)
+    const { loaded } = this.#parts
+    if (loaded !== undefined && options?.signal === undefined) return loaded.messages.ask(action, place, dueMs)
+    return unlessAborted(options?.signal, () => this.#parts.use(({ messages }) => messages.ask(action, place, dueMs)))
+  }
+}
+
+const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
+const delayOptionNames = ['ownId', 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
+const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
+const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
+/** A misplaced `ownId` is refused, so it needs no warning. */
+const delayedFields = [...produceFields, 'ownId']
+
+const ownIdBytesMax = 255
+
+function ownIdProblem (ownId: unknown): RingMQError | undefined {
+  const isGood = typeof ownId === 'string' && ownId !== '' && Buffer.byteLength(ownId) <= ownIdBytesMax
+  return isGood ? undefined : invalidArgument('ownId', ownId, `a text of 1 to ${ownIdBytesMax} bytes`)
+}

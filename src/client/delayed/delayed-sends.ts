@@ -1,0 +1,35 @@
+/** Sends the messages of `producer.send` that have a `delay`, and knows which of them have no response yet. */
+import { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
+import type { Admission } from '../producer/admission.ts'
+import { durationMs } from '../arguments.ts'
+import { DelayedWriter } from './delayed-writer.ts'
+import { parseMessageId } from './message-id.ts'
+import type { RawSend, SentMessage } from '../producer/message-to-send.ts'
+import type { Partitioner } from '../producer/producer-options.ts'
+import type { TopicRouter } from '../cluster/topic-router.ts'
+
+export class DelayedSends {
+  readonly #writer: DelayedWriter
+  readonly #inFlight = new Set<Promise<unknown>>()
+
+  constructor (router: TopicRouter, admission: Admission, partitioner: Partitioner) {
+    this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner)
+  }
+
+  /** @param isPart  see {@link Admission.enter} */
+  async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
+    const delay = { header: 'ringmq-delay-ms', value: durationMs(message.delay!)!, ownId: undefined } as const
+    const stored = this.#writer.putUntraced(message, delay, isPart)
+    this.#inFlight.add(stored)
+    try {
+      const { id } = await stored
+      return { topic: message.topic, partition: parseMessageId(id)!.partition, offset: -1, id }
+    } finally {
+      this.#inFlight.delete(stored)
+    }
+  }
+
+  async flush (): Promise<void> {
+    await Promise.allSettled(this.#inFlight)
+  }
+}

@@ -1,0 +1,171 @@
+/** Stores messages that are delivered later, or once they are committed, in any topic: in batches for each partition, each message once. */
+import { systemClock } from '../../base/clock.ts'
+import type { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
+import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
+import { Codec } from '../../record/compression.ts'
+import type { Admission } from '../producer/admission.ts'
+import type { RawMessage } from '../arguments.ts'
+import { BatchBuilder } from '../producer/batch-builder.ts'
+import { BrokerError, topicError } from '../errors/broker-error.ts'
+import type { ProducerIdentity } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
+import { RingMQError } from '../errors/error.ts'
+import { HeaderBlock } from '../producer/header-block.ts'
+import { Lane, Lanes, type Load } from '../producer/accumulator.ts'
+import { messageIdPrefix } from './message-id.ts'
+import { namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
+import { askOwn } from '../cluster/extension-apis.ts'
+import { PartitionChoice } from '../producer/partitioner.ts'
+import type { Partitioner } from '../producer/producer-options.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+import { traceSend, tracesSends } from '../tracing/tracing.ts'
+
+export interface Delay {
+  /** The header that says when, and its value; that of a half message names its transaction. */
+  readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
+  readonly value: number | string
+  readonly ownId: string | undefined
+}
+
+interface Batch { readonly builder: BatchBuilder, ownIds: number }
+interface Stored {
+  readonly idPrefix: string
+  readonly baseOffset: number
+  /** Set if nothing was stored because of one message, at this place in the batch. */
+  readonly refusal: BrokerError | undefined
+  readonly badRecord: number
+}
+
+/** Larger batches are not faster. */
+const batchBytesMax = 1_000_000
+/** If an own id is taken, the others of its batch are sent again: in batches of this size that costs little. */
+const ownIdsMax = 500
+/** How often a message is sent again because of others. */
+const roundsMax = 2 * ownIdsMax
+/** The partition does not know what this producer sent before. */
+const forgotten: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])
+
+export class DelayedWriter {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
+  readonly #api: typeof delayedProduce | typeof halfPrepare
+  readonly #lanes = new Lanes<Batch, Stored>(() => { this.#producer = undefined })
+  readonly #headers = new HeaderBlock()
+  /** Undefined: the next batch needs a new one, as nobody knows which sequence numbers are taken. */
+  #producer: Promise<ProducerIdentity> | undefined
+  readonly #partitioner: Partitioner
+  readonly #choice: PartitionChoice
+
+  constructor (
+    router: TopicRouter,
+    admission: Admission,
+    api: typeof delayedProduce | typeof halfPrepare,
+    partitioner: Partitioner = 'key'
+  ) {
+    this.#partitioner = partitioner
+    this.#choice = new PartitionChoice(partitioner)
+    this.#api = api
+    this.#router = router
+    this.#admission = admission
+  }
+
+  /** Resolves when the message is stored. What it holds while it waits is all that a call costs, so that is little. @throws RingMQError */
+  put (message: RawMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
+    if (!tracesSends()) return this.putUntraced(message, delay, isPart)
+    return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.putUntraced(message!, delay, isPart))
+  }
+
+  /** As {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
+  async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
+    const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
+    this.#admission.enter(bytes, isPart)
+    try {
+      // An own id is unique, and is found again, only in the partition of its hash.
+      const named = delay.ownId === undefined ? namedPartition(message, this.#partitioner) : undefined
+      let topic = this.#router.get(message.topic)
+      // A topic that seems to lack the partition may have got it since.
+      if (topic === undefined || (named ?? 0) >= topic.partitions.length) topic = await this.#router.find(message.topic, true)
+      if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
+      for (let round = 1; ; round++) {
+        const { batch, answered } = this.#add(topic, named, message, delay)
+        const index = batch.builder.count - 1
+        const { idPrefix, baseOffset, refusal, badRecord } = await answered
+        if (refusal === undefined) return { id: idPrefix + (baseOffset + index) }
+        // What was refused because of another message goes with the next batch.
+        if (badRecord === index || round === roundsMax) throw refusal
+      }
+    } finally {
+      this.#admission.leave(bytes)
+    }
+  }
+
+  /** Puts a message into the batch that fills, as its last one. */
+  #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): Load<Batch, Stored> {
+    const { header, value: when, ownId } = delay
+    const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
+    const headers = this.#headers.fill(message)
+    headers.add(header, String(when))
+    if (ownId !== undefined) headers.add('ringmq-delay-id', ownId)
+    const bytes = (key?.length ?? 0) + (value?.length ?? 0) + headers.length
+    if (bytes > topic.bytesMax) throw new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and topic ${topic.name} takes at most ${topic.bytesMax} (max.message.bytes)`)
+
+    const partition = named ?? this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
+    const lane = this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic.name, partition))
+    const nowMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
+    let load = lane.filling
+    if ((ownId !== undefined && load.batch.ownIds === ownIdsMax) || !load.batch.builder.append(key, value, nowMs, headers)) {
+      load = lane.next()
+      load.batch.builder.append(key, value, nowMs, headers)
+    }
+    if (ownId !== undefined) load.batch.ownIds++
+    return load
+  }
+
+  #open (topic: string, partition: number): Lane<Batch, Stored> {
+    const begin = (): Batch => ({ builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)), ownIds: 0 })
+    let producer: ProducerIdentity | undefined
+    let topicId = ''
+    let sequence = 0
+    const store = async (batch: Batch, outage: Outage | undefined, mayBegin = true): Promise<Stored> => {
+      const { builder } = batch
+      const asked = this.#producer ??= this.#router.cluster.producerIdentity()
+      let attempts = 0
+      try {
+        const identity = await inTimeFor(outage)(asked)
+        if (producer !== identity) sequence = 0
+        producer = identity
+        let records = builder.finish(Codec.none, identity, sequence)
+        const stored = await this.#router.askLeader(topic, partition, true, async (connection, { id }) => {
+          attempts++
+          // A topic that was made anew has seen no batch of this producer.
+          if (id !== topicId && sequence > 0) records = builder.finish(Codec.none, identity, sequence = 0)
+          topicId = id
+          return await this.#store(connection, topic, id, partition, records)
+        }, outage)
+        if (stored.refusal === undefined) sequence = (sequence + builder.count) % 2 ** 31
+        return stored
+      } catch (error) {
+        const code = error instanceof BrokerError && !error.canRetry ? error.code : undefined
+        // A batch that was refused took no sequence numbers. Of any other nobody knows whether it did.
+        if (code !== undefined && !forgotten.has(code)) throw error
+        if (this.#producer === asked) this.#producer = undefined
+        if (code === undefined || attempts > 1 || !mayBegin) throw error
+      }
+      return await store(batch, outage, false)
+    }
+    return new Lane(begin, store, this.#router.cluster.timeoutMs)
+  }
+
+  async #store (connection: Connection, topic: string, topicId: string, partition: number, records: Uint8Array): Promise<Stored> {
+    const request = { timeoutMs: brokerTimeoutMs(this.#router.cluster.answerMs), topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }] }
+    const { errorCode, errorMessage, badRecord, baseOffset } = (await askOwn(connection, this.#api, request)).topics[0]!.partitions[0]!
+    const refusal = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage)
+    if (refusal !== undefined && badRecord < 0) throw refusal
+    return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, refusal, badRecord }
+  }
+}
+
+function bytesOf (value: string | Uint8Array | null | undefined): Uint8Array | null {
+  return typeof value === 'string' ? Buffer.from(value) : value ?? null
+}

@@ -1,0 +1,46 @@
+/** Describes what a handler threw in one short text, with its causes: `fetch failed` alone tells nothing. */
+import { inspect } from 'node:util'
+import { withoutSecrets } from '../../base/text/secrets.ts'
+
+const errorsMax = 8
+/** Longer texts are cut before the search for secrets, and far behind what is kept. */
+const searchedLengthMax = 8192
+
+/** Returns at most `bytesMax` bytes. A long message is cut so that its causes still fit. It never throws. */
+export function errorText (error: unknown, bytesMax: number): string {
+  const parts = chainOf(error).map((link, i) => (i === 0 ? '' : '; caused by ') + withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax)))
+  // The shortest parts take their share first, and leave the rest to the longer ones.
+  const byLength = [...parts.keys()].sort((a, b) => parts[a]!.length - parts[b]!.length)
+  let leftBytes = bytesMax
+  for (const [rank, i] of byLength.entries()) {
+    parts[i] = cut(parts[i]!, Math.floor(leftBytes / (parts.length - rank)))
+    leftBytes -= Buffer.byteLength(parts[i])
+  }
+  return parts.join('')
+}
+
+/** The error, its causes, and the errors of an `AggregateError`; each once, as causes may form a cycle. */
+function chainOf (error: unknown): unknown[] {
+  const chain = new Set([error])
+  for (const link of chain) {
+    if (!(link instanceof Error)) continue
+    const members = link instanceof AggregateError && Array.isArray(link.errors) ? link.errors : []
+    for (const next of [link.cause, ...members]) if (next !== undefined && chain.size < errorsMax) chain.add(next)
+  }
+  return [...chain]
+}
+
+function textOf (error: unknown, showsCode: boolean): string {
+  try {
+    if (!(error instanceof Error)) return typeof error === 'string' ? error : inspect(error, { depth: 1 })
+    const text = String(error)
+    const { code } = error as { code?: unknown }
+    return (showsCode || error.message === '') && typeof code === 'string' && !text.includes(code) ? `${text} (${code})` : text
+  } catch {
+    return 'an error that cannot be shown'
+  }
+}
+
+/** A character that is cut in the middle is left out. */
+const cut = (text: string, bytesMax: number): string =>
+  new TextDecoder().decode(Buffer.from(text).subarray(0, bytesMax), { stream: true })

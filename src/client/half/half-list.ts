@@ -1,0 +1,53 @@
+/** Lists half messages that are not decided: partition by partition, in the order in which they were stored. */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { halfState } from '../../protocol/apis/half-state.ts'
+import { askPartition } from '../cluster/partition-request.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import { stateNames } from '../delayed/delayed-message.ts'
+import { messageIdPrefix } from '../delayed/message-id.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+
+/** A half message whose transaction is open, as far as the broker knows. */
+export interface HalfMessage {
+  readonly id: string
+  /** Of producers. */
+  readonly group: string
+  readonly transactionId: string
+  readonly topic: string
+  readonly partition: number
+  /** `prepared`: its group is asked; `inDoubt`: an operator decides. */
+  readonly state: 'prepared' | 'inDoubt'
+  /** When its group is asked next, or for the first time: later if no producer is there. In doubt: since about when. */
+  readonly due: Date
+  /** How often the group was asked. */
+  readonly checks: number
+  /** Of its key, value and headers. */
+  readonly bytes: number
+}
+
+const pageMessages = 1000
+
+export async function * listHalves (router: TopicRouter, topic: KnownTopic, inDoubtOnly: boolean): AsyncGenerator<HalfMessage, void, undefined> {
+  for (const { index: partition } of topic.partitions) {
+    for (let afterOffset = -1, isLast = false; !isLast;) {
+      const page = await askPartition(router, halfState, topic, { index: partition, afterOffset }, { inDoubtOnly, limit: pageMessages })
+      if (page === undefined) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic.name} was deleted`, false)
+      for (const { offset, ownId, state, dueMs, attempts: checks, bytes } of page.messages) {
+        const slash = ownId!.indexOf('/')
+        yield {
+          id: messageIdPrefix(topic.id, partition) + offset,
+          group: ownId!.slice(0, slash),
+          transactionId: ownId!.slice(slash + 1),
+          topic: topic.name,
+          partition,
+          state: stateNames[state] as HalfMessage['state'],
+          due: new Date(dueMs),
+          checks,
+          bytes
+        }
+        afterOffset = offset
+      }
+      isLast = page.messages.length < pageMessages
+    }
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * Answers the checks of a group of producers: waits at all leaders of its topics for half messages whose decision is late, asks the program what
+ * became of their transactions, and tells the broker.
+ *
+ * ```
+ *  round:  who leads the topics now -> each of those brokers: wait -> messages -> program -> commit, rollback, or nothing -> wait …
+ *          time is up, or a leader has changed -> next round
+ * ```
+ */
+import { setTimeout } from 'node:timers/promises'
+import { inspect } from 'node:util'
+import { systemClock } from '../../base/clock.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { halfCheck } from '../../protocol/apis/half-check.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+import { guarded } from '../callbacks.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { ClosedError } from '../errors/connection-error.ts'
+import { retryDelayMs } from '../deadlines.ts'
+import { RingMQError } from '../errors/error.ts'
+import { messageOf } from '../reader/message-feed.ts'
+import { messageIdPrefix } from '../delayed/message-id.ts'
+import type { Handlers } from '../open-client.ts'
+import { askOwn } from '../cluster/extension-apis.ts'
+import { messagesIn } from '../reader/topic-reader.ts'
+import type { Decision } from './transaction-parts.ts'
+import type { CheckedMessage, TransactionState } from './transaction-producer.ts'
+
+export interface CheckOptions {
+  readonly group: string
+  readonly topics: readonly string[]
+  /** Asks the program. */
+  readonly check: (transactionId: string, messageId: string, message: CheckedMessage) => Promise<TransactionState>
+  readonly decide: (messageId: string, decision: Decision) => Promise<unknown>
+  readonly onError?: ((error: unknown) => void) | undefined
+}
+
+type Question = RequestToWrite<typeof halfCheck>['topics']
+type Answer = ResponseToRead<typeof halfCheck>['topics'][number]['partitions'][number]
+
+/** Of the longest wait for an answer. After that the topics may have other leaders, or more partitions. */
+const waitShare = 0.5
+/** Of a partition at a time: the program is asked about one after the other, and a check that is not answered in time comes again. */
+const messagesMax = 100
+
+export class TransactionChecks {
+  readonly #cluster: Cluster
+  readonly #handlers: Handlers
+  readonly #options: CheckOptions
+  readonly #roundMs: number
+  /** One for each leader: the broker answers late, and in order. */
+  readonly #connections = new Map<number, Connection>()
+  #problem = ''
+
+  constructor (cluster: Cluster, handlers: Handlers, options: CheckOptions) {
+    this.#handlers = handlers
+    this.#cluster = cluster
+    this.#options = options
+    this.#roundMs = cluster.answerMs * waitShare
+  }
+
+  /** Resolves when the client begins to close and the running checks have ended. */
+  async run (): Promise<void> {
+    const { draining } = this.#handlers
+    // Brokers then give their checks to other producers of the group.
+    draining.addEventListener('abort', () => { for (const connection of this.#connections.values()) connection.close() })
+    for (let failures = 0; !draining.aborted;) {
+      try {
+        const topics = await this.#cluster.existingTopics(this.#options.topics)
+        const endMs = systemClock.monotonicMs() + this.#roundMs
+        const rounds = [...questionsOf(topics)].map(async ([node, question]) => await this.#askBroker(node, question, new Map(topics.map(topic => [topic.name, topic])), endMs))
+        const isGood = (await Promise.all(rounds)).every(good => good)
+        if (isGood && rounds.length > 0) {
+          failures = 0
+          continue
+        }
+      } catch (error) {
+        if (error instanceof ClosedError || draining.aborted) return
+        this.#report(error)
+      }
+      // A process that has nothing else to do may end.
+      await setTimeout(retryDelayMs(++failures), undefined, { ref: false })
+    }
+  }
+
+  /** @returns false: it does not lead all that it was asked about, or cannot be asked */
+  async #askBroker (node: number, topics: Question, known: ReadonlyMap<string, TopicInfo>, endMs: number): Promise<boolean> {
+    const { group: groupId } = this.#options
+    try {
+      for (let leftMs = endMs - systemClock.monotonicMs(); leftMs > 0; leftMs = endMs - systemClock.monotonicMs()) {
+        const connection = await this.#connection(node)
+        const answer = await askOwn(connection, halfCheck, { groupId, maxWaitMs: Math.ceil(leftMs), limit: messagesMax, topics })
+        const partitions = answer.topics.flatMap(({ name, partitions }) => partitions.map(partition => ({ topic: known.get(name)!, partition })))
+        await this.#handlers.track(async () => {
+          await Promise.all(partitions.map(async ({ topic, partition }) => await this.#decideAll(topic, partition)))
+        })
+        const refused = partitions.find(({ partition }) => partition.errorCode !== 0)
+        if (refused === undefined) {
+          this.#problem = ''
+          continue
+        }
+        const error = new BrokerError(refused.partition.errorCode, refused.partition.errorMessage)
+        if (!error.canRetry) this.#report(error)
+        return false
+      }
+      return true
+    } catch (error) {
+      if (!this.#handlers.draining.aborted) this.#report(error)
+      return false
+    }
+  }
+
+  async #connection (node: number): Promise<Connection> {
+    const open = this.#connections.get(node)
+    if (open?.isOpen === true) return open
+    const { draining } = this.#handlers
+    draining.throwIfAborted()
+    const connection = await this.#cluster.openTo(node)
+    if (draining.aborted) connection.close()
+    this.#connections.set(node, connection)
+    return connection
+  }
+
+  async #decideAll (topic: TopicInfo, { index: partition, messages, records }: Answer): Promise<void> {
+    if (records === null) return
+    const { check, decide } = this.#options
+    const received = [...messagesIn({ partition, offset: 0, end: Infinity, bytes: records })]
+    // They travel together.
+    const decisions: Array<Promise<void>> = []
+    for (const [i, { offset, ownId, attempts: checks }] of messages.entries()) {
+      // The broker asks about the rest again.
+      if (this.#handlers.draining.aborted) break
+      const { offset: _, timestamp: __, ...content } = messageOf({ topic: topic.name, partition }, received[i]!)
+      const messageId = messageIdPrefix(topic.id, partition) + offset
+      const transactionId = ownId!.slice(ownId!.indexOf('/') + 1)
+      const message = { ...content, checks }
+      await this.#attempt(async () => {
+        const state = await check(transactionId, messageId, message)
+        if (state !== 'unknown') decisions.push(this.#attempt(async () => await decide(messageId, state)))
+      })
+    }
+    await Promise.all(decisions)
+  }
+
+  /** What fails is asked about again. */
+  async #attempt (work: () => Promise<unknown>): Promise<void> {
+    try {
+      await work()
+    } catch (error) {
+      if (!(error instanceof ClosedError)) this.#report(error)
+    }
+  }
+
+  /** Tells of a problem once, however often it comes in a row. */
+  #report (error: unknown): void {
+    const text = error instanceof Error ? String(error) : inspect(error)
+    const problem = error instanceof RingMQError ? error.code : text
+    if (problem === this.#problem) return
+    this.#problem = problem
+    const { group, onError } = this.#options
+    if (onError != null) guarded(onError)(error)
+    else process.emitWarning(`the half messages of group ${group} cannot be checked, which is tried again: ${text}`, 'RingMQWarning')
+  }
+}
+
+/** What each broker is asked: about all partitions that it leads. */
+function questionsOf (topics: readonly TopicInfo[]): Map<number, Question> {
+  const led = topics.flatMap(({ name, partitions }) => partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ name, index, leader })))
+  return new Map([...Map.groupBy(led, ({ leader }) => leader)].map(([leader, ofLeader]) =>
+    [leader, [...Map.groupBy(ofLeader, ({ name }) => name)].map(([name, same]) => ({ name, partitions: same.map(({ index }) => ({ index })) }))]))
+}

@@ -1,0 +1,115 @@
+/**
+ * Finds the broker that leads the job queue, and notices when another one takes over. A leader that loses power closes
+ * no connection, and its silence looks like an empty queue. So while a request takes long, the other replicas are
+ * asked in turn which broker leads.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { jobsTopic } from '../../base/domain/internal-topics.ts'
+import { jobTubes } from '../../protocol/apis/job-tubes.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
+import { askOwn, type OwnFeature } from '../cluster/extension-apis.ts'
+
+export const jobsFeature: OwnFeature = { name: 'job queue', level: jobsTopic.level }
+
+const checkMs = 1000
+const noLeader = -1
+
+interface Watched {
+  /** The broker that it waits for, or {@link noLeader} for a lookup. */
+  readonly node: number
+  readonly fail: (error: Error) => void
+  /** It was already waiting at the last check. */
+  isSlow: boolean
+}
+
+export class JobLeader {
+  readonly #cluster: Cluster
+  /** As last heard from a broker that named a leader. */
+  #partition: PartitionInfo | undefined
+  #node = noLeader
+  #finding: Promise<number> | undefined
+  readonly #watched = new Set<Watched>()
+  /** Replicas that have not responded to a check yet. */
+  readonly #asked = new Set<number>()
+  #checks = 0
+  #timer: NodeJS.Timeout | undefined
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Returns the node id of the leader. @throws BrokerError  LEADER_NOT_AVAILABLE */
+  async find (): Promise<number> {
+    if (this.#node !== noLeader) return this.#node
+    return await (this.#finding ??= this.watch(noLeader, this.#lookUp()).finally(() => { this.#finding = undefined }))
+  }
+
+  /** A request to this broker has failed, so the next one looks the leader up. */
+  doubt (node: number): void {
+    if (node === this.#node) this.#node = noLeader
+  }
+
+  /**
+   * Settles as `step` does, unless another broker than `node` leads before.
+   * @throws BrokerError  REQUEST_TIMED_OUT: the step may have had its effect
+   */
+  async watch<T> (node: number, step: Promise<T>): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const watched = { node, fail: reject, isSlow: false }
+    this.#watched.add(watched)
+    this.#timer ??= setInterval(() => this.#check(), checkMs).unref()
+    step.then(resolve, reject)
+    try {
+      return await promise
+    } finally {
+      this.#watched.delete(watched)
+    }
+  }
+
+  async #lookUp (): Promise<number> {
+    const [topic] = await this.#cluster.existingTopics([jobsTopic.name])
+    const partition = topic?.partitions[0]
+    if (partition !== undefined && partition.leader !== noLeader) return this.#follow(partition)
+    // Whichever broker is asked first has the queue made.
+    if (topic === undefined) {
+      const { errorCode, errorMessage } = await askOwn(await this.#cluster.any(), jobTubes, {}, jobsFeature)
+      check(errorCode, errorMessage)
+    }
+    throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'no broker leads the job queue')
+  }
+
+  #follow (partition: PartitionInfo): number {
+    this.#partition = partition
+    return (this.#node = partition.leader)
+  }
+
+  #check (): void {
+    if (this.#watched.size === 0) {
+      clearInterval(this.#timer)
+      this.#timer = undefined
+      return
+    }
+    const slow = [...this.#watched].filter(({ isSlow }) => isSlow)
+    for (const watched of this.#watched) watched.isSlow = true
+    const others = this.#partition?.replicas.filter(node => node !== this.#node && !this.#asked.has(node)) ?? []
+    if (slow.length === 0 || others.length === 0) return
+    const node = others[this.#checks++ % others.length]!
+    this.#asked.add(node)
+    // A check that fails says nothing about the leader, and the requests have deadlines of their own.
+    this.#askReplica(node).catch(() => {}).finally(() => this.#asked.delete(node))
+  }
+
+  async #askReplica (node: number): Promise<void> {
+    const [topic] = await this.#cluster.existingTopics([jobsTopic.name], await this.#cluster.to(node))
+    const partition = topic?.partitions[0]
+    if (partition === undefined || partition.leader === noLeader) return
+    if (partition.leaderEpoch < this.#partition!.leaderEpoch) return
+    const leader = this.#follow(partition)
+    // A leader that hands over responds to recent requests by itself.
+    for (const { node, isSlow, fail } of this.#watched) {
+      if (!isSlow || node === leader) continue
+      fail(new BrokerError(ErrorCode.REQUEST_TIMED_OUT, `no response came, and broker ${leader} leads the job queue now`))
+    }
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Connections for requests that wait at a broker, each for one request at a time: whatever is sent behind it gets its answer later. They are kept for
+ * the next ones.
+ */
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { ClosedError } from '../errors/connection-error.ts'
+import { RingMQError } from '../errors/error.ts'
+
+const waitsMax = 1000
+const idleMax = 100
+
+interface Line {
+  readonly node: number
+  readonly connection: Connection
+}
+
+export class JobWaits {
+  readonly #cluster: Cluster
+  /** To the same broker, all of them. */
+  #idle: Line[] = []
+  #used = 0
+
+  constructor (cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** @param run  gets what connects it to a broker: each time with the same connection, as long as that is open. @throws RingMQError  TOO_MANY_WAITING */
+  async with<T> (run: (connect: (node: number) => Promise<Connection>) => Promise<T>): Promise<T> {
+    if (this.#used >= waitsMax) throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests wait for jobs already`, { canRetry: true })
+    this.#used++
+    let line: Line | undefined
+    let isOver = false
+    let attempts = 0
+    try {
+      return await run(async node => {
+        if (isOver) throw new ClosedError()
+        if (line?.node === node && line.connection.isOpen) return line.connection
+        line?.connection.close()
+        const attempt = ++attempts
+        const opened = this.#takeIdle(node) ?? { node, connection: await this.#cluster.openTo(node) }
+        if (!isOver && attempt === attempts) return (line = opened).connection
+        // The caller has moved on, and must not take this connection for the one that its request waits on.
+        opened.connection.close()
+        throw new ClosedError()
+      })
+    } catch (error) {
+      // Its request may still wait at the broker, and would reserve jobs that nobody gets.
+      line?.connection.close()
+      throw error
+    } finally {
+      isOver = true
+      this.#used--
+      if (line?.connection.isOpen === true) this.#keep(line)
+    }
+  }
+
+  #keep (line: Line): void {
+    if (this.#idle.push(line) > idleMax) this.#idle.shift()!.connection.close()
+  }
+
+  #takeIdle (node: number): Line | undefined {
+    if (this.#idle.some(line => line.node !== node)) {
+      for (const { connection } of this.#idle) connection.close()
+      this.#idle = []
+    }
+    while (this.#idle.length > 0) {
+      const line = this.#idle.pop()!
+      if (line.connection.isOpen) return line
+    }
+    return undefined
+  }
+}

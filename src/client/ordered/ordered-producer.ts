@@ -1,0 +1,142 @@
+/**
+ * Sends messages that stay in order within their message group: all of a group go to one partition, also when the topic gets more of them.
+ * Groups are spread evenly over the partitions. This is what programs use; the modules that do the work are loaded by the first call.
+ */
+import { type Bytes, type HeaderValue, optionsProblem } from '../arguments.ts'
+import { invalidArgument } from '../errors/error.ts'
+import type { LazyParts } from '../producer/lazy-parts.ts'
+import {
+  type MessageToSend, messageToSendProblem, type RawSend, sendFields, type SentMessage, warnOfSendOptions
+} from '../producer/message-to-send.ts'
+import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
+import type { ProducerOptions } from '../producer/producer-options.ts'
+import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
+import { warnOnce } from '../warnings.ts'
+
+/** Options of `client.orderedProducer()`. The order needs the acknowledgement of all replicas, and a partition that only the group decides. */
+export type OrderedProducerOptions<Key = Bytes, Value = Bytes> =
+  Omit<ProducerOptions<Key, Value>, 'acks' | 'partitioner' | 'transactionalId' | 'timeout'>
+
+/** A message of a group, whose topic and partition are known. */
+export type MessageContent<Key = Bytes, Value = Bytes, Header extends HeaderValue = HeaderValue> =
+  Omit<MessageToSend<Key, Value, Header>, 'topic' | 'partition'>
+
+/** A message that stays in order with the others of its group. */
+export interface OrderedMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
+  extends MessageContent<Key, Value, Header> {
+  /** What belongs together, such as the number of a customer. It is also the message's key, unless that has one. */
+  readonly messageGroup: string
+}
+
+const optionNames = [
+  'linger', 'batchBytes', 'compression', 'compressionThreshold', 'serializers'
+] as const satisfies ReadonlyArray<keyof OrderedProducerOptions>
+const fields = ['messageGroup', ...sendFields]
+
+/**
+ * Sends messages that stay in order within their message group.
+ *
+ * Every failure is a `RingMQError`. A message that failed may be followed by later ones of its group that did not: send it again only if that does no
+ * harm.
+ */
+export class OrderedProducer<Key = Bytes, Value = Bytes> {
+  readonly #writer: LazyParts<OrderedWriter>
+  readonly #serializers: AnySerializers | undefined
+
+  /** Programs get theirs from `client.orderedProducer()`. @internal */
+  constructor (writer: LazyParts<OrderedWriter>, serializers?: AnySerializers) {
+    this.#writer = writer
+    this.#serializers = serializers
+  }
+
+  /** Returns a producer that shares the batches, and so the order, of this one. @internal */
+  serializing<K, V> (serializers: AnySerializers | undefined): OrderedProducer<K, V> {
+    if (serializers === undefined) return this as OrderedProducer<never, never> as OrderedProducer<K, V>
+    return new OrderedProducer(this.#writer, checkSerializers(serializers))
+  }
+
+  /**
+   * Sends messages of one or several groups to a topic.
+   * @returns where each message is, once all are stored
+   * @throws SendBatchError  some may not be stored: its `results` tell of each
+   *
+   * @example
+   * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
+   */
+  async sendOrderedMessages (
+    topic: string, messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
+  ): Promise<SentMessage[]> {
+    warnOfSendOptions(arguments[2])
+    if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
+    return await this.#send(messages.map(message => this.#grouped(topic, message.messageGroup, message)))
+  }
+
+  /**
+   * Sends messages of one group to a topic.
+   *
+   * @returns where each message is, once all are stored
+   * @throws SendBatchError  some may not be stored: its `results` tell of each
+   *
+   * @example await producer.sendMessageGroupBatch('orders', 'anna', [{ value: 'ordered' }, { value: 'paid' }])
+   */
+  async sendMessageGroupBatch (
+    topic: string, messageGroup: string, messages: ReadonlyArray<MessageContent<Key, Value>>
+  ): Promise<SentMessage[]> {
+    warnOfSendOptions(arguments[3])
+    if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ value: 'paid' }]")
+    return await this.#send(messages.map(content => this.#grouped(topic, messageGroup, content)))
+  }
+
+  /**
+   * Sends one message of a group to a topic.
+   *
+   * @example await producer.sendSingleOrderedMessage('orders', 'anna', 'order-17', 'paid')
+   */
+  async sendSingleOrderedMessage (
+    topic: string, messageGroup: string, key: Key | null | undefined, value: Value | null
+  ): Promise<SentMessage> {
+    warnOfSendOptions(arguments[4])
+    return await this.#sendOne(this.#grouped(topic, messageGroup, { key, value }))
+  }
+
+  /**
+   * Sends one message of the group `orderKey`.
+   *
+   * @example await producer.sendOrdered({ orderKey: 'user-123', message: { topic: 'user-events', value: 'login' } })
+   */
+  async sendOrdered ({ orderKey, message }: {
+    readonly orderKey: string
+    readonly message: Omit<MessageToSend<Key, Value, HeaderValue>, 'partition'>
+  }): Promise<SentMessage> {
+    warnOfSendOptions(arguments[1])
+    return await this.#sendOne(this.#grouped(message?.topic, orderKey, message))
+  }
+
+  #sendOne (message: GroupedMessage): Promise<SentMessage> {
+    return this.#writer.loaded?.send(message) ?? this.#writer.use(writer => writer.send(message))
+  }
+
+  async #send (messages: readonly GroupedMessage[]): Promise<SentMessage[]> {
+    return await this.#writer.use(writer => writer.write(messages))
+  }
+
+  #grouped (topic: string, messageGroup: string, given: MessageContent<Key, Value>): GroupedMessage {
+    if (typeof messageGroup !== 'string' || messageGroup === '') throw invalidArgument('messageGroup', messageGroup, 'a text that the messages of a group have in common')
+    const content = serialized<RawSend>(given, this.#serializers)
+    if (content?.partition !== undefined && !('offset' in content)) {
+      warnOnce('the partition of an ordered message has no effect: its message group chooses the partition')
+    }
+    const message = { ...content, topic, key: content?.key ?? messageGroup, messageGroup, partition: undefined }
+    const problem = messageToSendProblem(message, 'key', fields)
+    if (problem !== undefined) throw problem
+    return message
+  }
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function orderedOptions (options: OrderedProducerOptions<never, never> = {}): ProducerOptions<never, never> {
+  if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
+  const problem = optionsProblem(options, optionNames)
+  if (problem !== undefined) throw problem
+  return { ...options, partitioner: 'manual' }
+}

@@ -1,0 +1,41 @@
+/** What the slots of message groups come to, for who looks after a topic. */
+import { slotOf } from '../../base/domain/message-slots.ts'
+import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
+import { check } from '../errors/broker-error.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { askOwn, orderedMessages } from '../cluster/extension-apis.ts'
+
+/** How the message groups of a topic are spread. */
+export interface OrderedTopic {
+  readonly topic: string
+  /** Slots of each partition; a slot has one message group or, with thousands of them, several. */
+  readonly slots: readonly number[]
+}
+
+export interface PlacedGroup {
+  readonly messageGroup: string
+  readonly slot: number
+  /** Null: the group has had no message. */
+  readonly partition: number | null
+}
+
+async function partitionsOf (cluster: Cluster, name: string): Promise<readonly number[]> {
+  const { errorCode, errorMessage, partitions } = await askOwn(await cluster.any(), orderedSlots, { name, slots: [] }, orderedMessages)
+  check(errorCode, errorMessage)
+  return partitions
+}
+
+export async function orderedTopic (cluster: Cluster, { name, partitions }: TopicInfo): Promise<OrderedTopic> {
+  const slots = new Array<number>(partitions.length).fill(0)
+  for (const partition of await partitionsOf(cluster, name)) if (partition >= 0) slots[partition] = (slots[partition] ?? 0) + 1
+  return { topic: name, slots }
+}
+
+export async function placedGroups (cluster: Cluster, topic: string, messageGroups: readonly string[]): Promise<PlacedGroup[]> {
+  const partitions = await partitionsOf(cluster, topic)
+  return messageGroups.map(messageGroup => {
+    const slot = slotOf(messageGroup)
+    const partition = partitions[slot] ?? -1
+    return { messageGroup, slot, partition: partition < 0 ? null : partition }
+  })
+}

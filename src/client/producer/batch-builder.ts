@@ -1,0 +1,150 @@
+/**
+ * Builds one record batch at a time straight into a buffer that is used again: no object per record.
+ *
+ * ```
+ *  0 … 60 header, written by finish | record | record | …       record: varint length, then
+ *  attributes 0 | varint timestamp delta | varint offset delta | varint key length, key | varint value length, value | varint headers, each
+ * ```
+ */
+import { crc32c } from '../../base/encoding/crc32c.ts'
+import { Codec, compress } from '../../record/compression.ts'
+import { batchHeaderBytes, batchMagic, batchPrefixBytes } from '../../record/record-batch.ts'
+import { readRecords } from '../../record/records.ts'
+import { varintLength, writeVarint } from '../../record/varint.ts'
+import type { ProducerIdentity } from '../cluster/cluster.ts'
+import { RingMQError } from '../errors/error.ts'
+import { HeaderBlock } from './header-block.ts'
+import type { BatchSettings } from './producer-options.ts'
+
+const varintBytesMax = 5
+/** A record's own fields at their longest; key, value and headers apart. */
+const recordOverheadMax = 1 + 6 * varintBytesMax
+const noHeaders = new HeaderBlock()
+/** Many batches hold one message: memory grows with what comes. */
+const bytesMin = 4096
+/** Of a batch's attributes. */
+const transactionalFlag = 0x10
+/** The timestamp delta must stay a short varint; a batch is closed long before. */
+const timestampDeltaMax = 2 ** 30
+
+export class BatchBuilder {
+  readonly #target: number
+  #bytes: Buffer
+  #at = batchHeaderBytes
+  #count = 0
+  /** Records count from there: the time of the first one, by default. */
+  #baseTimestamp: number | undefined
+  #maxTimestamp = 0
+
+  /** @param targetBytes  a batch is full there; a single record may be larger */
+  constructor (targetBytes: number, baseTimestamp?: number) {
+    this.#target = targetBytes
+    this.#baseTimestamp = baseTimestamp
+    this.#bytes = Buffer.allocUnsafeSlow(Math.min(targetBytes, bytesMin))
+  }
+
+  get count (): number {
+    return this.#count
+  }
+
+  /** Of the batch so far. */
+  get bytes (): number {
+    return this.#at
+  }
+
+  /** Adds a record, unless the batch is too full for it: then it returns false and the caller begins another. A first record always fits. */
+  append (key: Uint8Array | null, value: Uint8Array | string | null, nowMs: number, headers: HeaderBlock = noHeaders): boolean {
+    const valueBytes = typeof value === 'string' ? Buffer.byteLength(value) : value?.length ?? -1
+    const needed = recordOverheadMax + (key?.length ?? 0) + Math.max(valueBytes, 0) + headers.length
+    const base = this.#baseTimestamp ??= nowMs
+    if (this.#count > 0 && (this.#at + needed > this.#target || Math.abs(nowMs - base) > timestampDeltaMax)) return false
+    if (this.#at + needed > this.#bytes.length) this.#grow(this.#at + needed)
+    if (this.#count === 0 || nowMs > this.#maxTimestamp) this.#maxTimestamp = nowMs
+    const timestampDelta = nowMs - base
+    this.#varint(1 + varintLength(timestampDelta) + varintLength(this.#count) + fieldBytes(key?.length ?? -1) + fieldBytes(valueBytes) + varintLength(headers.count) + headers.length)
+    this.#bytes[this.#at++] = 0
+    this.#varint(timestampDelta)
+    this.#varint(this.#count)
+    this.#varint(key?.length ?? -1)
+    if (key !== null) this.#put(key)
+    this.#varint(valueBytes)
+    if (typeof value === 'string') this.#at += this.#bytes.write(value, this.#at)
+    else if (value !== null) this.#put(value)
+    this.#varint(headers.count)
+    if (headers.length > 0) this.#put(headers.bytes)
+    this.#count++
+    return true
+  }
+
+  /** Returns its records in two batches, of which the first one gets `count`. */
+  split (count: number): [BatchBuilder, BatchBuilder] {
+    const base = this.#baseTimestamp!
+    const parts: [BatchBuilder, BatchBuilder] = [new BatchBuilder(this.#target, base), new BatchBuilder(this.#target, base)]
+    const block = new HeaderBlock()
+    for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(this.#bytes.subarray(batchHeaderBytes, this.#at), this.#count)) {
+      block.clear()
+      for (const { key, value } of headers) block.add(key, value)
+      parts[offsetDelta < count ? 0 : 1].append(key, value, base + timestampDelta, block)
+    }
+    return parts
+  }
+
+  /** Returns the whole batch: a view that is valid until {@link reset}, or a copy where it was compressed. */
+  finish (codec: Codec, producer: ProducerIdentity | undefined, baseSequence: number, isTransactional = false): Buffer {
+    let batch = this.#bytes.subarray(0, this.#at)
+    if (codec !== 0) {
+      const packed = pack(codec, this.#bytes.subarray(batchHeaderBytes, this.#at))
+      batch = Buffer.allocUnsafeSlow(batchHeaderBytes + packed.length)
+      batch.set(packed, batchHeaderBytes)
+    }
+    batch.writeBigInt64BE(0n, 0)
+    batch.writeInt32BE(batch.length - batchPrefixBytes, 8)
+    batch.writeInt32BE(-1, 12)
+    batch.writeInt8(batchMagic, 16)
+    batch.writeInt16BE(isTransactional ? codec | transactionalFlag : codec, 21)
+    batch.writeInt32BE(this.#count - 1, 23)
+    batch.writeBigInt64BE(BigInt(this.#baseTimestamp ?? 0), 27)
+    batch.writeBigInt64BE(BigInt(this.#maxTimestamp), 35)
+    batch.writeBigInt64BE(BigInt(producer?.producerId ?? -1), 43)
+    batch.writeInt16BE(producer?.epoch ?? -1, 51)
+    batch.writeInt32BE(producer === undefined ? -1 : baseSequence, 53)
+    batch.writeInt32BE(this.#count, 57)
+    batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
+    return batch
+  }
+
+  reset (): void {
+    this.#at = batchHeaderBytes
+    this.#count = 0
+    this.#baseTimestamp = undefined
+    if (this.#bytes.length > this.#target) this.#bytes = Buffer.allocUnsafeSlow(this.#target)
+  }
+
+  #grow (needed: number): void {
+    const larger = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(2 * this.#bytes.length, this.#target)))
+    larger.set(this.#bytes.subarray(0, this.#at))
+    this.#bytes = larger
+  }
+
+  #put (bytes: Uint8Array): void {
+    this.#bytes.set(bytes, this.#at)
+    this.#at += bytes.length
+  }
+
+  #varint (value: number): void { this.#at = writeVarint(value, this.#bytes, this.#at) }
+}
+
+function pack (codec: Codec, bytes: Uint8Array): Uint8Array {
+  try {
+    return compress(codec, bytes)
+  } catch (cause) {
+    throw new RingMQError('INVALID_CONFIG', `a batch cannot be compressed: ${(cause as Error).message}`, { cause })
+  }
+}
+
+/** @param length  -1: null */
+const fieldBytes = (length: number): number => varintLength(length) + Math.max(length, 0)
+
+/** Small batches do not become smaller. */
+export const codecFor = ({ bytes }: BatchBuilder, { compression, compressionThreshold }: Pick<BatchSettings, 'compression' | 'compressionThreshold'>): Codec =>
+  bytes < compressionThreshold ? Codec.none : Codec[compression]

@@ -1,0 +1,75 @@
+/** The headers of one record as they stand in it, without their number; made again and again in the same memory. */
+import { varintLength, writeVarint } from '../../record/varint.ts'
+import type { Bytes, RawMessage } from '../arguments.ts'
+
+/** A consumed message has the last value of a repeated header in `headers`, and all values in `repeatedHeaders`. */
+interface WithHeaders extends Pick<RawMessage, 'headers'> {
+  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Bytes | null>>> | undefined
+}
+
+const bytesMin = 512
+
+export class HeaderBlock {
+  #bytes = Buffer.allocUnsafeSlow(bytesMin)
+  #length = 0
+  #count = 0
+
+  get count (): number {
+    return this.#count
+  }
+
+  get length (): number {
+    return this.#length
+  }
+
+  /** Valid until the next {@link clear}. */
+  get bytes (): Uint8Array {
+    return this.#bytes.subarray(0, this.#length)
+  }
+
+  clear (): void {
+    this.#length = this.#count = 0
+  }
+
+  /** Replaces the content with the headers of a message. */
+  fill ({ headers, repeatedHeaders }: WithHeaders): this {
+    this.clear()
+    if (headers === undefined) return this
+    for (const name in headers) {
+      const given = headers[name]!
+      const all = repeatedHeaders?.[name]
+      // A header that the program has replaced since it consumed the message is sent as it is now.
+      const value = Array.isArray(all) && all.at(-1) === given ? all : given
+      if (Array.isArray(value)) for (const each of value) this.add(name, each)
+      else this.add(name, value as Bytes | null)
+    }
+    return this
+  }
+
+  add (name: string, value: string | Uint8Array | null): void {
+    this.#text(name)
+    if (typeof value === 'string') this.#text(value)
+    else {
+      const length = value?.length ?? -1
+      this.#makeRoom(varintLength(length) + Math.max(length, 0))
+      this.#length = writeVarint(length, this.#bytes, this.#length)
+      if (value !== null) this.#bytes.set(value, this.#length)
+      this.#length += Math.max(length, 0)
+    }
+    this.#count++
+  }
+
+  #text (text: string): void {
+    const length = Buffer.byteLength(text)
+    this.#makeRoom(varintLength(length) + length)
+    this.#length = writeVarint(length, this.#bytes, this.#length)
+    this.#length += this.#bytes.write(text, this.#length)
+  }
+
+  #makeRoom (bytes: number): void {
+    if (this.#length + bytes <= this.#bytes.length) return
+    const larger = Buffer.allocUnsafeSlow(Math.max(this.#length + bytes, 2 * this.#bytes.length))
+    larger.set(this.#bytes.subarray(0, this.#length))
+    this.#bytes = larger
+  }
+}

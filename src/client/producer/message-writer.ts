@@ -1,0 +1,238 @@
+/** Puts messages into the batches of their partitions, in the order in which they are sent. */
+import { systemClock } from '../../base/clock.ts'
+import type { Admission } from './admission.ts'
+import type { BatchBuilder } from './batch-builder.ts'
+import { RingMQError } from '../errors/error.ts'
+import { HeaderBlock } from './header-block.ts'
+import type { BatchLane, Load } from './accumulator.ts'
+import {
+  type RawSend, namedPartition, namedTimestamp, noSuchPartition, SendBatchError, type SentMessage
+} from './message-to-send.ts'
+import type { BatchAnswer } from './open-batch.ts'
+import { PartitionChoice } from './partitioner.ts'
+import type { BatchSettings } from './producer-options.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+import { traceSend, tracesSends } from '../tracing/tracing.ts'
+
+type MessageLane = BatchLane<BatchBuilder, BatchAnswer>
+
+/** A message in a batch that is not answered for yet. */
+interface Placed {
+  readonly load: Load<BatchBuilder, BatchAnswer>
+  /** Its offset is the message's place in the batch, until the batch is answered for. */
+  readonly sent: { readonly topic: string, readonly partition: number, offset: number }
+}
+
+export interface MessageWriterOptions {
+  readonly settings: BatchSettings
+  readonly laneOf: (topic: KnownTopic, partition: number) => MessageLane
+  /** What is sent belongs to a call that was let in before: see {@link Admission.enter}. */
+  readonly isPart: boolean
+  /** Takes the messages that have a `delay`. */
+  readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
+}
+
+export class MessageWriter {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
+  readonly #options: MessageWriterOptions
+  readonly #choice: PartitionChoice
+  readonly #headers = new HeaderBlock()
+  /** By topic: the last messages that wait until it is known. None behind them may overtake them. */
+  readonly #waiting = new Map<string, Promise<Placed[]>>()
+
+  constructor (router: TopicRouter, admission: Admission, options: MessageWriterOptions) {
+    this.#router = router
+    this.#admission = admission
+    this.#options = options
+    this.#choice = new PartitionChoice(options.settings.partitioner)
+  }
+
+  /**
+   * Resolves when the message is stored. It is in its batch before this first waits, unless its topic is not known yet.
+   * What it holds while it waits is most of what a call costs, so that is little.
+   */
+  send (message: RawSend, isPart = this.#options.isPart): Promise<SentMessage> {
+    if (!tracesSends()) return this.sendUntraced(message, isPart)
+    return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.sendUntraced(message!, isPart))
+  }
+
+  /** As {@link send}, for a caller that has its own span. */
+  sendUntraced (message: RawSend, isPart: boolean): Promise<SentMessage> {
+    return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
+  }
+
+  async #send (message: RawSend, isPart: boolean): Promise<SentMessage> {
+    const bytes = sizeOf(message)
+    this.#admission.enter(bytes, isPart)
+    try {
+      const { load, sent } = this.#placeAtOnce(message) ?? (await this.#placeLater([message]))[0]!
+      const answer = await load.answered
+      sent.offset = typeof answer === 'number' ? offsetFrom(answer, sent.offset) : await offsetIn(answer, sent.offset)
+      return sent
+    } finally {
+      this.#admission.leave(bytes)
+    }
+  }
+
+  /** As {@link send}. @throws SendBatchError  if some are sent, and some may not be stored */
+  async sendBatch (messages: readonly RawSend[], isPart = this.#options.isPart): Promise<SentMessage[]> {
+    if (!tracesSends()) return await this.#sendBatch(messages, isPart)
+    return await traceSend(this.#router.cluster, messages, true, async messages => await this.#sendBatch(messages, isPart))
+  }
+
+  async #sendBatch (messages: readonly RawSend[], isPart: boolean): Promise<SentMessage[]> {
+    let bytes = 0
+    let hasDelays = false
+    for (const message of messages) {
+      // The writer of delayed messages counts their bytes itself.
+      if (message.delay === undefined) bytes += sizeOf(message) + placedBytes
+      else hasDelays = true
+    }
+    this.#admission.enter(bytes, isPart)
+    try {
+      if (hasDelays) return allSent(await this.#sendMixed(messages))
+      const { results, hasFailed } = await locate(await this.#place(messages))
+      return hasFailed ? allSent(results) : results as SentMessage[]
+    } finally {
+      this.#admission.leave(bytes)
+    }
+  }
+
+  async #sendMixed (messages: readonly RawSend[]): Promise<Array<SentMessage | Error>> {
+    const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
+    const placed = placing instanceof Promise ? await placing : placing
+    const sending = messages.map(message => message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError))
+    const plain = (await locate(placed)).results.values()
+    return (await Promise.all(sending)).map(delayed => delayed ?? plain.next().value!)
+  }
+
+  /** Resolves when all is in batches that was sent until now. */
+  async gathered (): Promise<void> {
+    await Promise.allSettled(this.#waiting.values())
+  }
+
+  /** As `#place` for one message, without its lists. Undefined: the message has to wait for its topic. */
+  #placeAtOnce (message: RawSend): Placed | undefined {
+    const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic) ? undefined : this.#router.get(message.topic)
+    if (topic === undefined || this.#isBeyond(message, topic)) return undefined
+    this.#check(message, topic)
+    return this.#append(message, topic, systemClock.wallMs())
+  }
+
+  #place (messages: readonly RawSend[]): Placed[] | Promise<Placed[]> {
+    const isBehind = this.#waiting.size > 0 && messages.some(({ topic }) => this.#waiting.has(topic))
+    const topics = isBehind ? undefined : this.#topicsOf(messages)
+    return topics === undefined ? this.#placeLater(messages) : this.#put(messages, topics)
+  }
+
+  async #placeLater (messages: readonly RawSend[]): Promise<Placed[]> {
+    const names = new Set(messages.map(({ topic }) => topic))
+    const before = Promise.allSettled(Array.from(names, name => this.#waiting.get(name)))
+    // Asked at once, so that all who wait for a topic share one answer.
+    const found = this.#find(messages)
+    found.catch(() => {}) // `placed` tells, in its turn
+    const placed = before.then(async () => await found).then(topics => this.#put(messages, topics))
+    for (const name of names) this.#waiting.set(name, placed)
+    try {
+      return await placed
+    } finally {
+      for (const name of names) if (this.#waiting.get(name) === placed) this.#waiting.delete(name)
+    }
+  }
+
+  /** Undefined: one is not known, or may have got more partitions. */
+  #topicsOf (messages: readonly RawSend[]): KnownTopic[] | undefined {
+    const topics: KnownTopic[] = []
+    let topic: KnownTopic | undefined
+    for (const message of messages) {
+      if (topic?.name !== message.topic) topic = this.#router.get(message.topic)
+      if (topic === undefined || this.#isBeyond(message, topic)) return undefined
+      topics.push(topic)
+    }
+    return topics
+  }
+
+  async #find (messages: readonly RawSend[]): Promise<KnownTopic[]> {
+    const known = this.#topicsOf(messages)
+    if (known !== undefined) return known
+    const names = new Set(messages.map(({ topic }) => topic))
+    const topics = new Map(await Promise.all(Array.from(names, async name => [name, await this.#router.find(name, true)] as const)))
+    const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
+    if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)
+    return messages.map(({ topic }) => topics.get(topic)!)
+  }
+
+  /** The message names a partition that the topic does not have. */
+  #isBeyond (message: RawSend, { partitions }: KnownTopic): boolean {
+    return message.partition !== undefined && (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
+  }
+
+  /** All or, if one of them is wrong, none. */
+  #put (messages: readonly RawSend[], topics: readonly KnownTopic[]): Placed[] {
+    for (let i = 0; i < messages.length; i++) this.#check(messages[i]!, topics[i]!)
+    const nowMs = systemClock.wallMs()
+    return messages.map((message, i) => this.#append(message, topics[i]!, nowMs))
+  }
+
+  #check (message: RawSend, topic: KnownTopic): void {
+    const { name, bytesMax } = topic
+    // Text has up to three bytes for each of its characters. Compression may make room for more.
+    if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
+    const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
+    if (bytes > bytesMax) throw new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and topic ${name} takes at most ${bytesMax} (max.message.bytes)`)
+  }
+
+  #append (message: RawSend, topic: KnownTopic, nowMs: number): Placed {
+    const { value, headers } = message
+    const { partitioner } = this.#options.settings
+    const key = typeof message.key === 'string' ? Buffer.from(message.key) : message.key ?? null
+    const chosen = namedPartition(message, partitioner) ?? this.#choice.choose(topic, key)
+    const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
+    const block = headers === undefined ? undefined : this.#headers.fill(message)
+    const lane = this.#options.laneOf(topic, chosen)
+    let load = lane.filling
+    if (!load.batch.append(key, value, timestampMs, block)) {
+      load = lane.next()
+      load.batch.append(key, value, timestampMs, block)
+    }
+    return { load, sent: { topic: topic.name, partition: chosen, offset: load.batch.count - 1 } }
+  }
+}
+
+/** What a message of a batch takes besides key and value while it waits. */
+const placedBytes = 100
+export const sizeOf = ({ key, value }: RawSend): number => (key?.length ?? 0) + (value?.length ?? 0)
+
+/** Waits for the answers to several batches. */
+async function locate (placed: readonly Placed[]): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {
+  const results: Array<SentMessage | Error> = []
+  let hasFailed = false
+  let last: Placed['load'] | undefined
+  let answer: BatchAnswer | Error = -1
+  for (const { load, sent } of placed) {
+    if (load !== last) answer = await load.answered.catch(asError)
+    last = load
+    const offset = typeof answer === 'number' ? offsetFrom(answer, sent.offset) : answer instanceof Error ? answer : await offsetIn(answer, sent.offset).catch(asError)
+    if (typeof offset === 'number') sent.offset = offset
+    else hasFailed = true
+    results.push(typeof offset === 'number' ? sent : offset)
+  }
+  return { results, hasFailed }
+}
+
+/** @throws SendBatchError  if one of several has failed; the error itself for a single message */
+export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessage[] {
+  if (results.some(result => result instanceof Error)) throw results.length === 1 ? results[0] : new SendBatchError(results)
+  return results as SentMessage[]
+}
+
+const asError = (error: Error): Error => error
+const offsetFrom = (baseOffset: number, index: number): number => baseOffset < 0 ? -1 : baseOffset + index
+
+/** Of a message in a batch that may have been split. */
+async function offsetIn (answer: BatchAnswer, index: number): Promise<number> {
+  if (typeof answer === 'number') return offsetFrom(answer, index)
+  const { first, count, second } = answer
+  return index < count ? await offsetIn(await first, index) : await offsetIn(await second, index - count)
+}

@@ -1,0 +1,51 @@
+/** What a producer sends without a transaction. Each partition has a writer of its own. */
+import type { Admission } from './admission.ts'
+import type { BatchBuilder } from './batch-builder.ts'
+import { DelayedSends } from '../delayed/delayed-sends.ts'
+import { Lanes } from './accumulator.ts'
+import { MessageWriter, type MessageWriterOptions } from './message-writer.ts'
+import type { BatchAnswer } from './open-batch.ts'
+import { PartitionWriter } from './partition-writer.ts'
+import type { ProducerSettings } from './producer-options.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+
+const acksNumbers = { all: -1, leader: 1, none: 0 } as const
+
+export class ProducerWriter {
+  readonly messages: MessageWriter
+  readonly #router: TopicRouter
+  readonly #settings: ProducerSettings
+  readonly #closing: AbortSignal
+  readonly #delayed: DelayedSends
+  readonly #lanes = new Lanes<BatchBuilder, BatchAnswer, PartitionWriter>()
+
+  /** @param closing  once it is aborted, messages do not linger */
+  constructor (
+    router: TopicRouter,
+    admission: Admission,
+    settings: ProducerSettings,
+    isPart: MessageWriterOptions['isPart'] = false,
+    closing = admission.closing
+  ) {
+    this.#router = router
+    this.#settings = settings
+    this.#closing = closing
+    const laneOf = (topic: KnownTopic, partition: number): PartitionWriter =>
+      this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic, partition))
+    this.#delayed = new DelayedSends(router, admission, settings.partitioner)
+    const sendDelayed = this.#delayed.send.bind(this.#delayed)
+    this.messages = new MessageWriter(router, admission, { settings, laneOf, isPart, sendDelayed })
+    if (settings.lingerMs > 0) closing.addEventListener('abort', () => { this.flush() }, { once: true })
+  }
+
+  /** Sends what has gathered, and resolves when all is answered that was written until now. */
+  async flush (): Promise<void> {
+    await this.messages.gathered()
+    await Promise.all([this.#delayed, ...this.#lanes.all].map(async lane => await lane.flush()))
+  }
+
+  #open ({ name: topic }: KnownTopic, partition: number): PartitionWriter {
+    const acks = acksNumbers[this.#settings.acks]
+    return new PartitionWriter(this.#router, { ...this.#settings, topic, partition, acks, closing: this.#closing })
+  }
+}

@@ -1,0 +1,53 @@
+/** Turns the typed keys and values of a program into the text or bytes that are sent. */
+import { type Bytes, optionsProblem } from '../arguments.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+
+/**
+ * Functions that turn keys and values into text or bytes. They are not called for null, which stays a tombstone.
+ *
+ * @example const producer = client.producer({ serializers: { value: (order: Order) => JSON.stringify(order) } })
+ */
+export interface Serializers<Key = Bytes, Value = Bytes> {
+  readonly key?: ((key: Key) => Bytes | null) | undefined
+  readonly value?: ((value: Value) => Bytes | null) | undefined
+}
+
+/** Options of producers that take keys and values of the program's own types. */
+export interface SerializerOptions<Key = Bytes, Value = Bytes> {
+  /** Turn keys and values into text or bytes. Their parameters give the producer its types. */
+  readonly serializers?: Serializers<Key, Value> | undefined
+}
+
+export type AnySerializers = Serializers<never, never>
+
+const names = ['key', 'value'] as const
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function checkSerializers (serializers: AnySerializers): AnySerializers {
+  const isObject = typeof serializers === 'object' && serializers !== null
+  if (!isObject || names.some(name => serializers[name] !== undefined && typeof serializers[name] !== 'function')) {
+    throw invalidArgument('serializers', serializers, 'an object of functions, such as { value: JSON.stringify }')
+  }
+  const problem = optionsProblem(serializers, names)
+  if (problem !== undefined) throw problem
+  return serializers
+}
+
+/**
+ * Returns the message with its key and value serialized; the message itself without serializers.
+ * The caller checks the result, as it checks any message. @throws RingMQError  INVALID_ARGUMENT: a serializer has thrown
+ */
+export function serialized<Message> (message: object, serializers: AnySerializers | undefined): Message {
+  if (serializers === undefined) return message as Message
+  const result: { key?: unknown, value?: unknown } = { ...message }
+  for (const name of names) {
+    const serialize = serializers[name]
+    if (serialize === undefined || result[name] === undefined || result[name] === null) continue
+    try {
+      result[name] = serialize(result[name] as never)
+    } catch (cause) {
+      throw new RingMQError('INVALID_ARGUMENT', `the serializer of the ${name} has failed: ${String(cause)}`, { cause })
+    }
+  }
+  return result as Message
+}

@@ -1,0 +1,373 @@
+/**
+ * Reads partitions of any topics straight from their leaders, without a group: batches, which others take messages out of.
+ *
+ * ```
+ *  find the leaders -> one request at a time to each -> chunks at hand -> first() … drop()
+ *        ^                          |
+ *        +-- a leader has moved ----+
+ * ```
+ *
+ * A partition that is paused is left out of requests, and holds up no other.
+ */
+import { setTimeout } from 'node:timers/promises'
+import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { AssignedPartition } from '../consumer/assignment.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { retryDelayMs, retrying } from '../deadlines.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
+import { RingMQError } from '../errors/error.ts'
+import type { Isolation } from './isolation.ts'
+import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
+import { isOutage } from '../consumer/failure-policy.ts'
+import { idOf, type TopicIds } from '../consumer/topic-ids.ts'
+import { type FetchedPartition, fetchTopics } from '../cluster/wire.ts'
+
+export interface PartitionStart extends AssignedPartition {
+  /** By default its first message is looked up. */
+  readonly from?: number | undefined
+  /** Exclusive; by default it goes on as messages arrive. */
+  readonly end?: number | undefined
+}
+
+/** A partition that is read. */
+export interface Source extends AssignedPartition {
+  readonly end: number
+  /** Of the next message for whoever takes them; undefined until it is looked up. */
+  position: number | undefined
+  /** Where the next request begins; undefined until it is looked up. */
+  next: number | undefined
+  isPaused: boolean
+  /** Of chunks at hand. */
+  bytes: number
+  leader: Leader | undefined
+  /** Since when every request for it fails. */
+  failingSinceMs: number | undefined
+  /** Consecutive failures, for the back-off. */
+  failures: number
+}
+
+interface Leader {
+  readonly node: number
+  /** Those that got something last stand at the end: an answer has room for one large batch only, the first. */
+  readonly sources: Set<Source>
+  isAsked: boolean
+}
+
+export interface Chunk {
+  readonly source: Source
+  readonly offset: number
+  /** Exclusive. */
+  readonly end: number
+  readonly bytes: Uint8Array
+  readonly messages: Iterator<ReceivedMessage>
+}
+
+export interface FetcherOptions {
+  readonly isolation: Isolation
+  /**
+   * Told when an offset is gone, as by retention: its partition goes on with its first message; and when a topic is gone: the others go on.
+   * Without it either ends the reading.
+   */
+  readonly onLoss?: ((error: RingMQError) => void) | undefined
+  /**
+   * Told once in each `timeoutMs` while a partition cannot be read because brokers are away; the reading goes on. Without
+   * it the reading ends then.
+   */
+  readonly onOutage?: ((error: unknown) => void) | undefined
+  /** The topics that the offsets belong to. Another one of the same name is not read, and ends the reading. */
+  readonly topicIds?: TopicIds | undefined
+}
+
+/** As ListOffsets has it. */
+const firstOffset = -2
+const maxWaitMs = 500
+/** A fetch waits much shorter at the broker: one that is silent for so long hangs, and others may lead its partitions by now. */
+export const fetchAnswerMs = 10_000
+/** While partitions are paused: one that goes on then has to wait for the answer to the others. */
+const pausedWaitMs = 50
+const answerBytesMax = 8 * 2 ** 20
+/** A leader is asked for more while less than this of it is at hand. */
+const aheadBytesMax = 4 * 2 ** 20
+/** What all partitions share: one that is paused keeps a few times its part. */
+const sharedBytes = 64 * 2 ** 20
+const [partBytesMin, partBytesMax] = [64 * 2 ** 10, 4 * 2 ** 20]
+/** Before a topic that was deleted is looked for again. */
+const absencePauseMs = 1000
+
+export class PartitionFetcher {
+  readonly #cluster: Cluster
+  readonly #options: FetcherOptions
+  /** By `TOPIC/PARTITION`. */
+  readonly #sources = new Map<string, Source>()
+  readonly #leaders = new Map<number, Leader>()
+  readonly #topics = new Map<string, TopicInfo>()
+  /** Those whose leader is to be found. */
+  readonly #lost = new Set<Source>()
+  readonly #absent = new Set<string>()
+  #isFinding = false
+  #reportedAtMs = -Infinity
+  /** At hand, in the order in which they came. */
+  #chunks: Chunk[] = []
+  #failure: { readonly error: unknown } | undefined
+  #isClosed = false
+  /** Of those who wait for an arrival. */
+  #waiting: Array<() => void> = []
+
+  constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions) {
+    this.#cluster = cluster
+    this.#options = options
+    for (const start of starts) this.#add(start)
+    this.#findLeaders()
+  }
+
+  get sources (): Source[] {
+    return [...this.#sources.values()]
+  }
+
+  /** Reads one more partition. */
+  add (start: PartitionStart): void {
+    this.#add(start)
+    this.#findLeaders()
+  }
+
+  #add (start: PartitionStart): void {
+    const { topic, partition, from, end = Infinity } = start
+    const source = { topic, partition, end, position: from, next: from, isPaused: false, bytes: 0, leader: undefined, failingSinceMs: undefined, failures: 0 }
+    this.#sources.set(nameOf(start), source)
+    this.#lost.add(source)
+  }
+
+  pause (partition: AssignedPartition): void {
+    const source = this.#sources.get(nameOf(partition))!
+    source.isPaused = true
+    // What is at hand of it does not count any more: there may be room for others.
+    if (source.leader !== undefined) this.#readFrom(source.leader)
+  }
+
+  resume (partition: AssignedPartition): void {
+    const source = this.#sources.get(nameOf(partition))!
+    source.isPaused = false
+    this.#wake()
+    if (source.leader !== undefined) this.#readFrom(source.leader)
+  }
+
+  /** The chunk to go on with; undefined: none is at hand. It stays until it is dropped. @throws what the reading failed with */
+  first (): Chunk | undefined {
+    if (this.#failure !== undefined) throw this.#failure.error
+    const [chunk] = this.#chunks
+    return chunk?.source.isPaused === true ? this.#chunks.find(({ source }) => !source.isPaused) : chunk
+  }
+
+  drop (chunk: Chunk): void {
+    const { source, bytes } = chunk
+    this.#chunks.splice(this.#chunks.indexOf(chunk), 1)
+    source.bytes -= bytes.length
+    if (source.leader !== undefined) this.#readFrom(source.leader)
+  }
+
+  /** Resolves when there may be a chunk or a failure, and at the signal. */
+  async arrival (until: AbortSignal): Promise<void> {
+    if (this.#failure !== undefined || until.aborted) return
+    let wake = (): void => {}
+    const arrived = new Promise<void>(resolve => { wake = resolve })
+    this.#waiting.push(wake)
+    until.addEventListener('abort', wake, { once: true })
+    await arrived
+    until.removeEventListener('abort', wake)
+  }
+
+  #wake (): void {
+    for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+
+  fail (error: unknown): void {
+    this.#failure ??= { error }
+    this.#wake()
+  }
+
+  close (): void {
+    this.#isClosed = true
+    this.#chunks = []
+    this.#wake()
+  }
+
+  async #findLeaders (): Promise<void> {
+    if (this.#isFinding) return
+    this.#isFinding = true
+    try {
+      while (this.#lost.size > 0 && !this.#isClosed) {
+        const names = [...new Set(Array.from(this.#lost, ({ topic }) => topic))]
+        const topics = await retrying(this.#cluster.timeoutMs, async () => await this.#topicsOf(names), error => error instanceof ConnectionError)
+          .catch(error => this.#outlast(error))
+        if (topics === undefined) {
+          await setTimeout(absencePauseMs)
+          continue
+        }
+        for (const topic of topics) this.#learn(topic)
+        const found = new Set(topics.map(({ name }) => name))
+        for (const source of this.#lost) if (found.has(source.topic)) this.#settle(source)
+        for (const leader of this.#leaders.values()) this.#readFrom(leader)
+        for (const name of names) this.#noteAbsence(name, !found.has(name))
+        if (this.#lost.size > 0) await setTimeout(found.size > 0 ? this.#backOffMs() : absencePauseMs)
+      }
+    } catch (error) {
+      this.fail(error)
+    } finally {
+      this.#isFinding = false
+    }
+  }
+
+  /** Before the leaders are looked for again. The partition that has failed least often decides. */
+  #backOffMs (): number {
+    return retryDelayMs(this.#lost.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity))
+  }
+
+  /** Reports a failure that has lasted for the timeout. @throws the error, if it ends the reading */
+  #outlast (error: unknown): undefined {
+    const { onOutage } = this.#options
+    if (onOutage === undefined || !isOutage(error)) throw error
+    const nowMs = systemClock.monotonicMs()
+    if (this.#isClosed || nowMs - this.#reportedAtMs < this.#cluster.timeoutMs) return
+    this.#reportedAtMs = nowMs
+    onOutage(error)
+  }
+
+  async #topicsOf (names: readonly string[]): Promise<TopicInfo[]> {
+    return this.#options.onLoss === undefined ? await this.#cluster.topics(names) : await this.#cluster.existingTopics(names)
+  }
+
+  #noteAbsence (topic: string, isAbsent: boolean): void {
+    if (!isAbsent) this.#absent.delete(topic)
+    else if (!this.#absent.has(topic)) {
+      this.#absent.add(topic)
+      this.#options.onLoss?.(new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${topic} any more`))
+    }
+  }
+
+  #learn (topic: TopicInfo): void {
+    const known = this.#topics.get(topic.name)
+    const { topicIds } = this.#options
+    const isReplaced = topicIds === undefined ? known !== undefined && known.id !== topic.id : topicIds.get(topic.name) !== idOf(topic)
+    if (isReplaced) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic.name} was deleted and made anew`)
+    this.#topics.set(topic.name, topic)
+  }
+
+  /** Gives a partition to its leader. */
+  #settle (source: Source): void {
+    const node = this.#topics.get(source.topic)?.partitions[source.partition]?.leader
+    if (node === undefined) {
+      // A group divides anew what a topic has that was made again.
+      if (this.#options.onLoss !== undefined) return
+      throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${source.topic} has no partition ${source.partition}`, false)
+    }
+    if (node < 0) return this.#lose(source, new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `partition ${source.partition} of ${source.topic} has no leader`))
+    let leader = this.#leaders.get(node)
+    if (leader === undefined) this.#leaders.set(node, leader = { node, sources: new Set(), isAsked: false })
+    this.#lost.delete(source)
+    leader.sources.add(source)
+    source.leader = leader
+  }
+
+  /** @throws the error, if it has lasted too long */
+  #lose (source: Source, error: unknown): void {
+    const nowMs = systemClock.monotonicMs()
+    source.failingSinceMs ??= nowMs
+    if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#outlast(error)
+    source.failures++
+    source.leader?.sources.delete(source)
+    source.leader = undefined
+    this.#lost.add(source)
+  }
+
+  async #readFrom (leader: Leader): Promise<void> {
+    if (leader.isAsked) return
+    leader.isAsked = true
+    try {
+      for (let wanted = this.#wantedOf(leader); wanted.length > 0; wanted = this.#wantedOf(leader)) await this.#fetch(leader, wanted)
+    } catch (error) {
+      this.fail(error)
+    } finally {
+      leader.isAsked = false
+    }
+  }
+
+  #wantedOf ({ sources }: Leader): Source[] {
+    if (this.#isClosed || this.#failure !== undefined) return []
+    const wanted = [...sources].filter(({ isPaused, next, end }) => !isPaused && (next === undefined || next < end))
+    return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < aheadBytesMax ? wanted : []
+  }
+
+  async #fetch (leader: Leader, wanted: readonly Source[]): Promise<void> {
+    try {
+      await this.#locate(wanted)
+      const positions = wanted.map(source => ({ source, partition: source.partition, offset: source.next! }))
+      const partitionMaxBytes = Math.min(partBytesMax, Math.max(partBytesMin, Math.floor(sharedBytes / this.#sources.size)))
+      const waitMs = wanted.length < leader.sources.size ? pausedWaitMs : maxWaitMs
+      const limits = { maxWaitMs: Math.min(waitMs, this.#cluster.timeoutMs / 2), maxBytes: answerBytesMax, partitionMaxBytes, isolation: this.#options.isolation }
+      const { errorCode, partitions } = await fetchTopics(await this.#cluster.to(leader.node), Map.groupBy(positions, ({ source }) => source.topic), limits, this.#options.topicIds)
+      check(errorCode)
+      for (const answer of partitions) {
+        const source = this.#sources.get(nameOf(answer))
+        if (source !== undefined) this.#take(source, answer)
+      }
+    } catch (error) {
+      if (!(error instanceof RingMQError) || !error.canRetry) throw error
+      for (const source of wanted) this.#lose(source, error)
+    }
+    if (this.#lost.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
+  }
+
+  #take (source: Source, { errorCode, records }: FetchedPartition): void {
+    const offset = source.next!
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
+    if (errorCode !== ErrorCode.NONE) {
+      const error = new BrokerError(errorCode)
+      if (!error.canRetry) throw error
+      return this.#lose(source, error)
+    }
+    source.failingSinceMs = undefined
+    source.failures = 0
+    const end = endOf(records, offset)
+    if (end === offset) return
+    // A copy, so that a partition that is paused does not keep the answer to all.
+    const bytes = records.length < records.buffer.byteLength / 4 ? Buffer.from(records) : records
+    source.next = end
+    source.bytes += bytes.length
+    source.leader?.sources.delete(source)
+    source.leader?.sources.add(source)
+    this.#chunks.push({ source, offset, end, bytes, messages: messagesIn({ partition: source.partition, offset, end: source.end, bytes }, damage => this.#reportDamage(source, damage)) })
+    this.#wake()
+  }
+
+  /** Whoever skips it would miss messages in silence: so nothing is read any more. */
+  #reportDamage ({ topic, partition }: Source, { first, last, reason }: DamagedBatch): never {
+    const error = new BrokerError(ErrorCode.CORRUPT_MESSAGE, `partition ${partition} of ${topic} holds at offsets ${first} to ${last} what cannot be read: ${reason}`, false)
+    this.fail(error)
+    throw error
+  }
+
+  #skipGap (source: Source, offset: number): void {
+    const error = offsetGone(source, offset)
+    if (this.#options.onLoss === undefined) throw error
+    this.#options.onLoss(error)
+    source.next = undefined
+  }
+
+  async #locate (sources: readonly Source[]): Promise<void> {
+    const unknown = sources.filter(({ next }) => next === undefined)
+    for (const [topic, same] of Map.groupBy(unknown, ({ topic }) => topic)) {
+      const offsets = await this.#cluster.offsetsAt(this.#topics.get(topic)!, same.map(({ partition }) => partition), firstOffset)
+      for (const source of same) {
+        source.next = offsets.get(source.partition)!
+        source.position ??= source.next
+      }
+    }
+  }
+}
+
+export const offsetGone = ({ topic, partition }: AssignedPartition, offset: number): BrokerError =>
+  new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, `partition ${partition} of ${topic} does not have offset ${offset}, or not any more`, false)
+
+const nameOf = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`

@@ -1,0 +1,184 @@
+/** Reads a topic from where a program says, and after a failure from where it was. */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Admission } from '../producer/admission.ts'
+import { check } from '../errors/broker-error.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { invalidArgument } from '../errors/error.ts'
+import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
+import { endOf, messagesIn } from './fetched-messages.ts'
+import { findOffsets, type Place } from './find-offsets.ts'
+import type { Isolation } from './isolation.ts'
+import { type ConsumedMessage, MessageFeed, messageOf } from './message-feed.ts'
+import { fetchAnswerMs, offsetGone } from './partition-fetcher.ts'
+import { addedPartitions } from './topic-reader.ts'
+import type { TopicRouter } from '../cluster/topic-router.ts'
+import { fetchBatches } from '../cluster/wire.ts'
+
+export interface TopicReadingOptions {
+  readonly topic: string
+  /** undefined: all, also those that the topic gets later. */
+  readonly partitions: readonly number[] | undefined
+  readonly from: number | Place
+  readonly isolation: Isolation
+  /** Told of each failure after which the reading goes on. It never throws. */
+  readonly onError: (error: unknown) => void
+  /** Closes the reading. */
+  readonly signal: AbortSignal
+}
+
+/** How often to look for partitions that the topic got. */
+const growthMs = 10_000
+
+export class TopicReading {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
+  readonly #options: TopicReadingOptions
+  readonly #stop: AbortSignal
+  readonly #turns = new EventLoopTurns()
+  /** Where each partition goes on with the next feed. */
+  readonly #offsets = new Map<number, number>()
+  readonly #paused = new Set<number>()
+  /** With the connections of its own; undefined until somebody asks for messages. */
+  #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined
+
+  private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions) {
+    this.#router = router
+    this.#admission = admission
+    this.#options = options
+    this.#stop = AbortSignal.any([options.signal, admission.closing])
+  }
+
+  /** @throws RingMQError  there is no such topic or partition */
+  static async begin (router: TopicRouter, admission: Admission, options: TopicReadingOptions): Promise<TopicReading> {
+    const reading = new TopicReading(router, admission, options)
+    const known = (await router.find(options.topic, false)).partitions.map(({ index }) => index)
+    const { partitions = known } = options
+    const unknown = partitions.find(partition => !known.includes(partition))
+    if (unknown !== undefined) throw invalidArgument('partitions', unknown, `0 to ${known.length - 1}`)
+    await reading.#place(options.from, partitions)
+    if (reading.#stop.aborted) return reading
+    reading.#stop.addEventListener('abort', () => reading.#rest(), { once: true })
+    if (options.partitions === undefined) reading.#grow()
+    return reading
+  }
+
+  async #place (place: number | Place, partitions: readonly number[]): Promise<void> {
+    const { topic, isolation } = this.#options
+    const found = typeof place === 'number' ? partitions.map(partition => [partition, place] as const) : await findOffsets(this.#router.cluster, topic, partitions, place, isolation)
+    this.#rest()
+    for (const [partition, offset] of found) this.#offsets.set(partition, offset)
+  }
+
+  #grow (): void {
+    const timer = setInterval(async () => {
+      for (const partition of await addedPartitions(this.#router.cluster, this.#options.topic, this.#offsets.size)) {
+        this.#offsets.set(partition, 0)
+        this.#open?.feed.add({ topic: this.#options.topic, partition })
+      }
+    }, growthMs).unref()
+    this.#stop.addEventListener('abort', () => clearInterval(timer), { once: true })
+  }
+
+  #feed (): MessageFeed {
+    if (this.#open === undefined) {
+      const { topic, isolation, onError } = this.#options
+      const cluster = this.#router.cluster.apart(fetchAnswerMs)
+      const feed = new MessageFeed(cluster, Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })), { isolation, onOutage: onError })
+      for (const partition of this.#paused) feed.pause({ topic, partition })
+      this.#open = { feed, cluster }
+    }
+    return this.#open.feed
+  }
+
+  /** Notes where the partitions are, and ends the feed. Whoever waits for it goes on with the next one. */
+  #rest (): void {
+    if (this.#open === undefined) return
+    const { feed, cluster } = this.#open
+    for (const { partition, position } of feed.sources) if (position !== undefined) this.#offsets.set(partition, position)
+    this.#open = undefined
+    feed.close()
+    cluster.close()
+  }
+
+  /** The next message, if it is at hand and the event loop need not turn first. */
+  ready (): ConsumedMessage | undefined {
+    try {
+      return this.#turns.isDue() ? undefined : this.#open?.feed.next()
+    } catch {
+      return undefined // a feed that has failed fails again, in `next`
+    }
+  }
+
+  /**
+   * Waits for the next message, through outages of any length; undefined at the signal.
+   * @param until  must also be aborted when the reading is closed
+   * @throws RingMQError  what else the feed failed with: the next call begins another one
+   */
+  async next (until: AbortSignal): Promise<ConsumedMessage | undefined> {
+    if (this.#turns.isDue()) await this.#turns.next()
+    while (!until.aborted) {
+      const feed = this.#feed()
+      try {
+        const message = feed.next()
+        if (message !== undefined) return message
+      } catch (error) {
+        this.#rest()
+        throw error
+      }
+      await feed.arrival(until)
+    }
+    return undefined
+  }
+
+  async fetch (partition: number, offset: number, bytesMax: number): Promise<{ messages: ConsumedMessage[], nextOffset: number }> {
+    const { topic, isolation } = this.#options
+    const limits = { maxWaitMs: 0, maxBytes: bytesMax, partitionMaxBytes: bytesMax, isolation }
+    const { partitions } = this.#router.get(topic) ?? await this.#router.find(topic, false)
+    if (partition >= partitions.length) throw invalidArgument('partition', partition, `0 to ${partitions.length - 1}`)
+    this.#admission.enter(0)
+    try {
+      const bytes = await this.#router.askLeader(topic, partition, true, async connection => {
+        const { errorCode, partitions: [answer] } = await fetchBatches(connection, topic, [{ partition, offset }], limits)
+        check(errorCode)
+        if (answer!.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
+        check(answer!.errorCode)
+        return answer!.records
+      })
+      const messages = Array.from(messagesIn({ partition, offset, end: Infinity, bytes }), message => messageOf({ topic, partition }, message))
+      return { messages, nextOffset: endOf(bytes, offset) }
+    } finally {
+      this.#admission.leave(0)
+    }
+  }
+
+  async seek (place: number | Place, partition: number | undefined): Promise<void> {
+    await this.#place(place, this.#named(partition))
+  }
+
+  pause (partition: number | undefined): void {
+    for (const one of this.#named(partition)) {
+      this.#paused.add(one)
+      this.#open?.feed.pause({ topic: this.#options.topic, partition: one })
+    }
+  }
+
+  resume (partition: number | undefined): void {
+    for (const one of this.#named(partition)) {
+      this.#paused.delete(one)
+      this.#open?.feed.resume({ topic: this.#options.topic, partition: one })
+    }
+  }
+
+  position (partition: number): number {
+    this.#named(partition)
+    const source = this.#open?.feed.sources.find(source => source.partition === partition)
+    return source?.position ?? this.#offsets.get(partition)!
+  }
+
+  /** That one, or all. */
+  #named (partition: number | undefined): number[] {
+    if (partition === undefined) return [...this.#offsets.keys()]
+    if (!this.#offsets.has(partition)) throw invalidArgument('partition', partition, `one that is read: ${[...this.#offsets.keys()].join(', ')}`)
+    return [partition]
+  }
+}

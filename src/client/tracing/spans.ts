@@ -1,0 +1,187 @@
+/**
+ * Makes OpenTelemetry spans as its conventions for messaging and Kafka say, and carries traces in the headers of messages.
+ *
+ * An SDK registers itself where all copies of `@opentelemetry/api` find it. Until then the package is not loaded, and nobody needs to have it.
+ */
+import type * as Api from '@opentelemetry/api'
+import type { HostPort } from '../../base/address.ts'
+import { loadPackage } from '../../base/load-package.ts'
+import { withoutSecrets } from '../../base/text/secrets.ts'
+import type { RawMessage } from '../arguments.ts'
+import { RingMQError } from '../errors/error.ts'
+import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { SentMessage } from '../producer/message-to-send.ts'
+import type { NextOffset } from '../transactions/transaction-session.ts'
+
+/** The client that a span belongs to. */
+export interface SpanClient {
+  readonly clientId: string
+  /** The first broker that the program has named. A span starts before its leader is known, and may involve several. */
+  readonly address: HostPort
+}
+
+type Headers = NonNullable<RawMessage['headers']>
+type Operation = keyof typeof operationTypes
+
+const operationTypes = { send: 'send', process: 'process', commit: 'settle' } as const
+/** An SDK keeps no more by default. */
+const linksMax = 128
+
+const registry = globalThis as { readonly [name: symbol]: { readonly trace?: object } | undefined }
+const registered = Symbol.for('opentelemetry.js.api.1')
+let api: typeof Api | undefined
+let isMissing = false
+
+/** Whether an SDK is there. It is asked for each message, and costs about as much as a small object. */
+export const hasTracer = (): boolean => registry[registered]?.trace !== undefined && !isMissing && (api !== undefined || load())
+
+function load (): boolean {
+  try {
+    api = loadPackage<typeof Api>('@opentelemetry/api')
+  } catch (error) {
+    isMissing = true
+    process.emitWarning(`messages are not traced, as ${(error as Error).message}`, 'RingMQWarning')
+  }
+  return !isMissing
+}
+
+/**
+ * Sends messages with headers that carry the trace on. A message that has such headers keeps them, unless it was consumed and is now passed on by work
+ * that has a span: then this span comes in between.
+ */
+export async function sendInSpan<M extends RawMessage, R> (
+  client: SpanClient, messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>
+): Promise<R> {
+  const { context, propagation, SpanKind, trace } = api!
+  const active = context.active()
+  const isWithin = trace.getSpan(active) !== undefined
+  const given = isWithin ? messages.map(message => 'offset' in message ? withoutTrace(message) : message) : messages
+  const origins = given.map(({ headers }) => originOf(headers))
+  // Whoever reads the messages continues this span, or those that they had already.
+  const kind = origins.includes(undefined) || given.length === 0 ? SpanKind.PRODUCER : SpanKind.CLIENT
+  const [origin] = origins
+  const parent = isWithin || given.length !== 1 || origin === undefined ? active : trace.setSpanContext(active, origin)
+  const places = given.map(({ topic, value }) => ({ topic, value }))
+  const span = startSpan('send', places, { client, kind, links: linksTo(origins), isBatch }, parent)
+  const carried: Record<string, string> = {}
+  propagation.inject(trace.setSpan(active, span), carried)
+  return await untilDone(span, async () => {
+    const result = await send(given.map((message, i) => origins[i] === undefined ? { ...message, headers: { ...message.headers, ...carried } } : message))
+    if (!isBatch) span.setAttributes(placeOf(result as Partial<SentMessage & { readonly id: string }>))
+    return result
+  })
+}
+
+/** Runs what goes on for long, as a consumer does: the span that was active when it began has nothing to do with what comes. */
+export function runOutsideSpans<R> (run: () => R): R {
+  if (!hasTracer()) return run()
+  const { context, trace } = api!
+  return context.with(trace.deleteSpan(context.active()), run)
+}
+
+/** Does work whose span continues that of the message, or is linked to those of a portion's messages. */
+export async function processInSpan<R> (
+  client: SpanClient | undefined, group: string, messages: readonly ConsumedMessage[], isBatch: boolean, work: () => R | Promise<R>
+): Promise<R> {
+  const { context, SpanKind, trace } = api!
+  const active = context.active()
+  const parent = isBatch ? active : contextOf(messages[0]!.headers, active)
+  const links = linksTo(messages.values().map(({ headers }) => originOf(headers)), messages)
+  const span = startSpan('process', messages, { client, kind: SpanKind.CONSUMER, links, isBatch, group }, parent)
+  return await untilDone(span, async () => await context.with(trace.setSpan(parent, span), work))
+}
+
+/** Has a span only within another one: by itself a consumer commits several times a second, which would be as many traces. */
+export async function commitInSpan (
+  client: SpanClient | undefined, group: string, offsets: readonly NextOffset[], commit: () => Promise<void>
+): Promise<void> {
+  const { context, SpanKind, trace } = api!
+  if (trace.getSpan(context.active()) === undefined) return await commit()
+  const places = offsets.map(({ topic, partition }) => ({ topic, partition }))
+  await untilDone(startSpan('commit', places, { client, kind: SpanKind.CLIENT, group }, context.active()), commit)
+}
+
+interface SpanDetails {
+  readonly client: SpanClient | undefined
+  readonly kind: Api.SpanKind
+  readonly links?: Api.Link[]
+  readonly isBatch?: boolean
+  readonly group?: string
+}
+
+type Place = Partial<SentMessage> & { readonly value?: unknown }
+
+function startSpan (operation: Operation, places: readonly Place[], details: SpanDetails, parent: Api.Context): Api.Span {
+  const { client, kind, links = [], isBatch = false, group } = details
+  const [first = {}] = places
+  const topic = places.every(({ topic }) => topic === first.topic) ? first.topic : undefined
+  const partition = topic !== undefined && places.every(({ partition }) => partition === first.partition) ? first.partition : undefined
+  const attributes = {
+    'messaging.system': 'kafka',
+    'messaging.operation.name': operation,
+    'messaging.operation.type': operationTypes[operation],
+    ...(client === undefined ? {} : clientAttributes(client)),
+    ...(places.length === 1 && first.value === null ? { 'messaging.kafka.message.tombstone': true } : {}),
+    ...(topic === undefined ? {} : { 'messaging.destination.name': topic }),
+    ...(group === undefined ? {} : { 'messaging.consumer.group.name': group }),
+    ...(isBatch ? { 'messaging.batch.message_count': places.length } : {}),
+    ...placeOf({ partition, offset: places.length === 1 ? first.offset : undefined })
+  }
+  return api!.trace.getTracer('ringmq').startSpan(topic === undefined ? operation : `${operation} ${topic}`, { kind, links, attributes }, parent)
+}
+
+function clientAttributes ({ clientId, address }: SpanClient): Api.Attributes {
+  return { 'messaging.client.id': clientId, 'server.address': address.host, 'server.port': address.port }
+}
+
+function placeOf ({ partition, offset = -1, id }: { readonly partition?: number | undefined, readonly offset?: number | undefined, readonly id?: string }): Api.Attributes {
+  return {
+    ...(partition === undefined ? {} : { 'messaging.destination.partition.id': String(partition) }),
+    ...(offset < 0 ? {} : { 'messaging.kafka.offset': offset }),
+    ...(id === undefined ? {} : { 'messaging.message.id': id })
+  }
+}
+
+async function untilDone<R> (span: Api.Span, work: () => Promise<R>): Promise<R> {
+  try {
+    return await work()
+  } catch (error) {
+    span.setAttribute('error.type', error instanceof RingMQError ? error.code : error instanceof Error ? error.name : '_OTHER')
+    const message = withoutSecrets(error instanceof Error ? String(error.message) : String(error))
+    span.setStatus({ code: api!.SpanStatusCode.ERROR, message })
+    throw error
+  } finally {
+    span.end()
+  }
+}
+
+/** Kafka's headers are bytes. Of a repeated header the last value counts. */
+const getter: Api.TextMapGetter<Headers> = {
+  keys: Object.keys,
+  get: (headers, name) => {
+    const value = [headers[name]].flat().at(-1)
+    return value == null ? undefined : Buffer.from(value).toString()
+  }
+}
+
+const contextOf = (headers: Headers, outer = api!.ROOT_CONTEXT): Api.Context => api!.propagation.extract(outer, headers, getter)
+/** The span in which a message was sent; undefined: its headers name none. */
+const originOf = (headers: Headers | undefined): Api.SpanContext | undefined => headers === undefined ? undefined : api!.trace.getSpanContext(contextOf(headers))
+
+function withoutTrace<M extends RawMessage> (message: M): M {
+  const names = api!.propagation.fields()
+  return { ...message, headers: Object.fromEntries(Object.entries(message.headers ?? {}).filter(([name]) => !names.includes(name))) }
+}
+
+/** One link to each span, with the place of its first message. */
+function linksTo (origins: Iterable<Api.SpanContext | undefined>, places: ReadonlyArray<Partial<SentMessage>> = []): Api.Link[] {
+  const links = new Map<string, Api.Link>()
+  let index = 0
+  for (const origin of origins) {
+    const place = places[index++] ?? {}
+    if (origin === undefined || links.has(origin.spanId)) continue
+    links.set(origin.spanId, { context: origin, attributes: placeOf(place) })
+    if (links.size === linksMax) break
+  }
+  return [...links.values()]
+}

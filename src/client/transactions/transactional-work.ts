@@ -1,0 +1,55 @@
+/** Gives each portion to a handler together with a transaction, which also commits the portion's offsets. */
+import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
+import { RingMQError } from '../errors/error.ts'
+import { isGenerationError } from '../consumer/group-member.ts'
+import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import { PassingFailure } from '../consumer/failure-policy.ts'
+import type { PortionSize } from '../consumer/batch-size.ts'
+import type { Transaction } from '../producer/producer.ts'
+import type { TransactionRunner } from './transaction-runner.ts'
+
+/** The work of `transactionalConsumer.run`: the transaction is committed when it resolves. */
+export type TransactionalWorker<Key = Buffer, Value = Buffer> = (
+  messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
+  transaction: Transaction,
+  context: WorkContext
+) => void | Promise<void>
+
+export class TransactionalWork implements ReadingWork {
+  readonly #reading: Reading
+  readonly #size: PortionSize
+  readonly #transactions: TransactionRunner
+  readonly #work: TransactionalWorker
+
+  constructor (reading: Reading, size: PortionSize, transactions: TransactionRunner, work: TransactionalWorker) {
+    this.#reading = reading
+    this.#size = size
+    this.#transactions = transactions
+    this.#work = work
+  }
+
+  get messagesMax (): number {
+    return this.#size.messagesMax
+  }
+
+  async process ({ messages, next }: Portion): Promise<void> {
+    const { generation, offsets, context } = this.#reading
+    let deadline: AbortSignal | undefined
+    this.#size.begin()
+    try {
+      await this.#transactions.run(async transaction => {
+        deadline = transaction.signal
+        await this.#work(messages, transaction, context)
+        await transaction.sendOffsets(generation, next.map(offset => offsets.finished.listedIn(offset)))
+      }, context.abandoned)
+    } catch (error) {
+      const isLate = deadline?.aborted === true && error === deadline.reason
+      // After a blocked event loop, the brokers' timeout can come before the timer of this process.
+      const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
+      if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
+      // The time may have gone by in waiting for brokers.
+      throw isLate ? new PassingFailure(error) : error
+    }
+    this.#size.succeeded(messages.length)
+  }
+}

@@ -1,0 +1,24 @@
+import t from 'tap'
+import { withoutSecrets } from '../../../src/base/text/secrets.ts'
+
+t.test('passwords are masked, also in URLs that are not valid', async t => {
+  const cases = {
+    'mysql://user:s3cret@db:3306/jobs': 'mysql://user:***@db:3306/jobs',
+    'mysql://user:s3#cr/e@t?@db/jobs': 'mysql://user:***@db/jobs',
+    'mysql://user:two words@db/jobs': 'mysql://user:***@db/jobs',
+    'mysql://user:123/abc@db/jobs': 'mysql://user:***@db/jobs',
+    'valkey://:s3cret@127.0.0.1:6379': 'valkey://:***@127.0.0.1:6379',
+    'redis://s3cret@cache': 'redis://***@cache',
+    'user:s3cret@tcp(db:3306)/jobs?parseTime=true': 'user:***@tcp(db:3306)/jobs?parseTime=true',
+    'redis://cache:6379?password=s3cret&db=1': 'redis://cache:6379?password=***&db=1',
+    'Server=db;Uid=user;Pwd=s3cret;': 'Server=db;Uid=user;Pwd=***;',
+    'cannot reach "http://user:s3cret@etcd:2379" now': 'cannot reach "http://user:***@etcd:2379" now'
+  }
+  for (const [text, masked] of Object.entries(cases)) t.equal(withoutSecrets(text), masked)
+})
+
+t.test('text without a password stays as it is', async t => {
+  for (const text of ['127.0.0.1:9092', 'redis://cache:6379/1', 'http://mail:80/send failed for anna@example.com', 'to: a@b']) {
+    t.equal(withoutSecrets(text), text)
+  }
+})

@@ -1,0 +1,53 @@
+/** Consumers in a cluster whose brokers come and go. */
+import t from 'tap'
+import { RingMQ } from '../../../src/index.ts'
+import { Brokers } from '../../broker/brokers.ts'
+import { until } from '../../until.ts'
+import { group, numbers } from '../consumer-kit.ts'
+
+t.setTimeout(600_000)
+
+t.test('every message is worked on while brokers stop and start, and those of a key stay in order', async t => {
+  const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3 })
+  const addresses = [...brokers.running.values()].map(({ address }) => address)
+  const client = new RingMQ({ brokers: addresses })
+  t.teardown(async () => await client.close())
+  await client.admin().createTopic({ name: 'numbers', partitions: 3, replicas: 3 })
+  const keys = ['anna', 'ben', 'carl', 'dora']
+  const seen = new Map(keys.map(key => [key, [] as number[]]))
+  let done = 0
+  const working = client.consumer({ ...group, maxMessages: 50 }).forEach(async ({ key, value }) => {
+    await new Promise(resolve => setImmediate(resolve))
+    seen.get(String(key))!.push(Number(value))
+    done++
+  }, { concurrency: 8, orderBy: 'key' })
+  const progress = { isDone: false, sent: 0 }
+  const sending = (async () => {
+    while (!progress.isDone) {
+      await client.producer().sendBatch(numbers(10, progress.sent).flatMap(value => keys.map(key => ({ topic: 'numbers', key, value }))))
+      progress.sent += 10
+      await until(() => progress.isDone || progress.sent * keys.length < done + 500, 'the work keeps up')
+    }
+  })()
+  sending.catch(() => { progress.isDone = true })
+  const goesOn = async (): Promise<void> => {
+    const before = done
+    await until(() => progress.isDone || done > before + 200, 'the work goes on')
+  }
+  await goesOn()
+  for (const index of [1, 2]) {
+    await brokers.stop(index)
+    await goesOn()
+    await brokers.start(index)
+    await brokers.live()
+  }
+  progress.isDone = true
+  await sending
+  await until(() => keys.every(key => seen.get(key)!.at(-1) === progress.sent - 1), 'all is read')
+  await client.close()
+  await working
+  for (const key of keys) {
+    const values = seen.get(key)!
+    t.same([...new Set(values)], numbers(progress.sent).map(Number), `${key}: none is missing, and each came first in its turn`)
+  }
+})

@@ -1,0 +1,80 @@
+/** The job client when its leader goes silent. */
+import t from 'tap'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import type { Connection } from '../../../src/client/cluster/connection.ts'
+import { JobClient } from '../../../src/client/jobs/job-client.ts'
+import { until } from '../../until.ts'
+import { serveApis } from '../kit.ts'
+
+t.test('requests leave a silent leader when a replica names another one', async t => {
+  let [leaderId, unanswered] = [1, 0]
+  const brokers: Array<{ nodeId: number, host: string, port: number }> = []
+  const job = { id: 7, tube: 'a', priority: 0, ttrMs: 1, attempts: 1, body: new Uint8Array(0) }
+  const answer = (node: number, api: string): object => {
+    if (api === 'metadata' && (node === leaderId || node !== 1)) {
+      const partition = { errorCode: 0, index: 0, leaderId, leaderEpoch: leaderId, replicaNodes: [1, 2], isrNodes: [1, 2] }
+      return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
+    }
+    if (node === 2) return { errorCode: 0, jobs: [job] }
+    unanswered++
+    return new Promise(() => {})
+  }
+  for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, api => answer(nodeId, api)) })
+  const cluster = new Cluster({ brokers: brokers.slice(0, 1), timeoutMs: 600_000 })
+  t.teardown(() => cluster.close())
+  const client = new JobClient(cluster)
+  const reserving = client.reserve(['a'], { token: 1, waitMs: Infinity })
+  const putting = t.rejects(client.put([{ ...job, delayMs: 0 }]), { code: 'REQUEST_TIMED_OUT' }, 'it may be stored')
+  await until(() => unanswered === 2)
+  leaderId = 2
+  t.match(await reserving, [{ id: 7 }])
+  await putting
+})
+
+t.test('a connection to the old leader that opens late does not keep an abort from the new one', async t => {
+  let [leaderId, isWaiting, isEnded] = [1, false, false]
+  const brokers: Array<{ nodeId: number, host: string, port: number }> = []
+  const reserved = Promise.withResolvers<object>()
+  const answer = (api: string, request: { endsWait?: boolean }): object => {
+    const partition = { errorCode: 0, index: 0, leaderId, leaderEpoch: leaderId, replicaNodes: [1, 2], isrNodes: [] }
+    if (api === 'metadata') return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
+    isWaiting = true
+    isEnded = request.endsWait === true
+    if (isEnded) reserved.resolve({ errorCode: 0, jobs: [] })
+    return reserved.promise
+  }
+  for (const nodeId of [1, 2]) brokers.push({ nodeId, ...await serveApis(t, answer) })
+  const cluster = new Cluster({ brokers: brokers.slice(0, 1), timeoutMs: 600_000 })
+  t.teardown(() => cluster.close())
+  const openTo = cluster.openTo.bind(cluster)
+  let late: Connection | undefined
+  cluster.openTo = async node => {
+    if (node === 2) return await openTo(node)
+    leaderId = 2
+    await until(() => isWaiting)
+    return (late = await openTo(node))
+  }
+  const waiting = new AbortController()
+  const reserving = new JobClient(cluster).reserve(['a'], { token: 1, waitMs: Infinity, signal: waiting.signal })
+  await until(() => late?.isOpen === false)
+  waiting.abort()
+  t.same(await reserving, [])
+  await until(() => isEnded)
+})
+
+t.test('a put whose leader was deposed is repeated only with an own id, and otherwise says so', async t => {
+  let puts = 0
+  const address: { host: string, port: number } = await serveApis(t, api => {
+    if (api !== 'metadata') return ++puts < 3 ? { errorCode: ErrorCode.REQUEST_TIMED_OUT } : { errorCode: 0, ids: [7] }
+    const partition = { errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }
+    return { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
+  })
+  const cluster = new Cluster({ brokers: [address], timeoutMs: 600_000 })
+  t.teardown(() => cluster.close())
+  const client = new JobClient(cluster)
+  const job = { tube: 'a', priority: 0, delayMs: 0, ttrMs: 1, body: new Uint8Array(0) }
+  await t.rejects(client.put([job]), { code: 'REQUEST_TIMED_OUT', message: /may have had its effect/ })
+  t.match(await client.put([{ ...job, uniqueId: 'x' }]), [{ id: 7 }])
+  t.equal(puts, 3)
+})
