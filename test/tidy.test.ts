@@ -64,7 +64,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'cli-table3': ['src/cli/'],
   'cli-progress': ['src/cli/'],
   'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts'],
-  'node:fs': ['src/disk/disk.ts', 'src/disk/descriptors.ts', 'src/base/logging/log-file.ts', 'src/base/logging/log-writer.ts', 'src/base/config/home-path.ts', 'src/cli/'],
+  'node:fs': ['src/disk/disk.ts', 'src/base/package-version.ts', 'src/disk/descriptors.ts', 'src/base/logging/log-file.ts', 'src/base/logging/log-writer.ts', 'src/base/config/home-path.ts', 'src/cli/'],
   'node:fs/promises': ['src/disk/disk.ts', 'src/base/logging/log-file.ts'],
   ioredis: ['src/jobs/redis-connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],

@@ -371,7 +371,7 @@ class Reactor {
   async #facts (): Promise<BrokerFacts> {
     const { init, threads } = this.#context
     const { metadata } = this.#network!
-    const { version } = await import('../cli/version.ts')
+    const { version } = await import('../base/package-version.ts')
     const topics = new Map<string, readonly number[]>()
     for (const [topicId, values] of sumTopicMetrics(init.topicMetrics, threads)) {
       const topic = metadata.byId(topicId)

@@ -4,7 +4,7 @@ import { printable } from '../base/text/printable.ts'
 import { BrokerError } from '../client/errors/broker-error.ts'
 import { ConnectionError, silentPortAdvice } from '../client/errors/connection-error.ts'
 import { RingMQError } from '../client/errors/error.ts'
-import { commandLine } from './version.ts'
+import { commandLine } from './command-line.ts'
 
 /** One for each kind of failure. Scripts know them: a code keeps its meaning. 130 and 143 stand for SIGINT and SIGTERM. */
 export const exitCode = {

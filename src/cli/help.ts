@@ -1,5 +1,5 @@
 /** The end of a command's help: examples, which can be copied as they stand. A test runs each of them. */
-import { programName } from './version.ts'
+import { programName } from './command-line.ts'
 
 /** @param lines  command lines without the program's name */
 export function examples (...lines: readonly string[]): string {

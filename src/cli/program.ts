@@ -22,7 +22,8 @@ import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
 import { addOrderedCommands } from './ordered/ordered-program.ts'
 import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
-import { programName, version } from './version.ts'
+import { version } from '../base/package-version.ts'
+import { programName } from './command-line.ts'
 
 /** The whole command line, without having run anything. */
 export function buildProgram (): Command {

@@ -5,7 +5,7 @@ import { parseDuration } from '../base/text/units.ts'
 import { retrying } from '../client/deadlines.ts'
 import { CliError, exitCode } from './failure.ts'
 import { type Progress, showProgress } from './terminal/progress.ts'
-import { commandLine } from './version.ts'
+import { commandLine } from './command-line.ts'
 
 const pollMs = 500
 

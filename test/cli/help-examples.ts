@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import t from 'tap'
 import { buildProgram } from '../../src/cli/program.ts'
-import { programName } from '../../src/cli/version.ts'
+import { programName } from '../../src/cli/command-line.ts'
 
 /** The examples of a command and of all within it. */
 function examplesOf (command: Command): string[] {

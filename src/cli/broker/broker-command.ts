@@ -11,7 +11,8 @@ import { collectStartGarbage } from '../../runtime/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { onStopSignal } from '../stop-signal.ts'
-import { programName, version } from '../version.ts'
+import { version } from '../../base/package-version.ts'
+import { programName } from '../command-line.ts'
 
 /** A stop that makes no progress for this long ends the process. */
 const closeMs = 10_000

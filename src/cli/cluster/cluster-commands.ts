@@ -9,7 +9,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printLine, say } from '../terminal/output.ts'
 import { type Move, planAdd, type PlanBroker, planDrain, PlanError } from './reassignment-plan.ts'
 import { plural } from '../terminal/table.ts'
-import { commandLine } from '../version.ts'
+import { commandLine } from '../command-line.ts'
 import { waitUntilNone } from '../wait.ts'
 
 export interface ClusterFlags extends ClientFlags {

@@ -15,7 +15,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { parseMoment, parseSpan, refuse } from '../terminal/times.ts'
-import { commandLine, shellWord } from '../version.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 
 export interface DelayFlags extends ClientFlags {
   readonly ownId?: readonly string[]

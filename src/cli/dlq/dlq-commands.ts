@@ -11,7 +11,7 @@ import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsTe
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { commandLine, shellWord } from '../version.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 
 export interface DlqFlags extends ClientFlags {
   readonly group?: string

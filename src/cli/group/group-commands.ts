@@ -12,7 +12,7 @@ import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } f
 import { parseTarget, parseTopic, planReset, type ResetPartition, type Target, type TargetFlags, type TopicChoice } from './offset-reset.ts'
 import { printJson, printLine, printNote, say } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { commandLine, shellWord } from '../version.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 
 export interface GroupFlags extends Omit<ClientFlags, 'topic'>, TargetFlags {
   readonly group?: readonly string[]

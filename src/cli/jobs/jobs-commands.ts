@@ -9,7 +9,7 @@ import { jobAsText, jobsAsText, pauseAsText, seenAsJson, tubeAsJson, tubesAsText
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { refuse, spanAsText } from '../terminal/times.ts'
-import { commandLine, shellWord } from '../version.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 
 const usualCount = 20
 /** Of one state; no answer has more. */

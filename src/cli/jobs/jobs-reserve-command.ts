@@ -8,7 +8,7 @@ import { jobAsJson } from './jobs-view.ts'
 import { printNote } from '../terminal/output.ts'
 import { onStopSignal } from '../stop-signal.ts'
 import { refuse, spanAsText } from '../terminal/times.ts'
-import { commandLine } from '../version.ts'
+import { commandLine } from '../command-line.ts'
 
 /** What becomes of a job that is printed. */
 const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: undefined } as const

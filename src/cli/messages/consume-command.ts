@@ -9,7 +9,7 @@ import { messageAsJson, printNote } from '../terminal/output.ts'
 import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../stop-signal.ts'
 import { plural } from '../terminal/table.ts'
-import { commandLine } from '../version.ts'
+import { commandLine } from '../command-line.ts'
 
 const newline = Buffer.from('\n')
 /** How soon --follow reads a partition that the topic gets. */

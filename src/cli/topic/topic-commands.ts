@@ -8,7 +8,7 @@ import { type ClientFlags, requireTopic, type Session } from '../client-session.
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
-import { commandLine } from '../version.ts'
+import { commandLine } from '../command-line.ts'
 
 export async function createTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
   const topic = requireTopic(config)

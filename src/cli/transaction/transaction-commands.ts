@@ -7,7 +7,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, say } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { countPartitions, transactionAsJson, transactionAsText, transactionsAsText } from './transaction-view.ts'
-import { commandLine, shellWord } from '../version.ts'
+import { commandLine, shellWord } from '../command-line.ts'
 
 export interface TransactionFlags extends ClientFlags {
   readonly id?: readonly string[]

@@ -1,7 +1,4 @@
-/** Which program this is, and how the user can call it again. */
-import { readFileSync } from 'node:fs'
-
-export const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string }
+/** Builds command lines that the user can copy. */
 
 /** How the user starts this program: through npm in a checkout, through npx if that started it, else by its name. */
 export const programName = import.meta.filename.endsWith('.ts') ? 'npm run -s ringmq --' : process.env.npm_command === 'exec' ? 'npx ringmq' : 'ringmq'
