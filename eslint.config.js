@@ -1,7 +1,8 @@
 import neostandard, { plugins } from 'neostandard'
 
 export default [
-  ...neostandard({ ts: true, ignores: ['dist', 'data', 'node_modules', '.tap', '.peers', 'bench/out'] }),
+  // dprint decides the layout.
+  ...neostandard({ ts: true, noStyle: true, ignores: ['dist', 'data', 'node_modules', '.tap', '.peers', 'bench/out'] }),
   // An `as const` object and a type of the same name stand in for an enum.
   { rules: { 'no-console': 'off', '@typescript-eslint/no-redeclare': 'off' } },
   {
