@@ -4,12 +4,26 @@
  */
 import { Broker, partitions, type Run, valueBytes, type Variant } from './addresses/broker.ts'
 import { type Producer, producers } from './addresses/producers.ts'
-import { benchOptions, figure, median, type Result, Results, settleDisk, type Settings, wants, warmMemory } from './harness.ts'
+import {
+  benchOptions,
+  figure,
+  median,
+  type Result,
+  Results,
+  settleDisk,
+  type Settings,
+  wants,
+  warmMemory
+} from './harness.ts'
 
 type Line = Result & Run
 
 const options = benchOptions()
-const variants: readonly Variant[] = [{ threads: 1, addresses: false }, { threads: 2, addresses: false }, { threads: 2, addresses: true }]
+const variants: readonly Variant[] = [
+  { threads: 1, addresses: false },
+  { threads: 2, addresses: false },
+  { threads: 2, addresses: true }
+]
 const figures: Record<string, (line: Line) => number> = {
   'CPU-s per GB': line => line.ranSeconds / (line.bytes / 1e9),
   'MB/s': line => line.bytesPerSecond / 1e6,
@@ -27,13 +41,23 @@ process.exit(0)
 async function installedProducers (): Promise<Producer[]> {
   const found: Producer[] = []
   for (const producer of producers.filter(({ name }) => wants(options.rows, name))) {
-    await producer.find().then(() => found.push(producer), (error: Error) => console.log(`${producer.name} is left out: ${error.message.split('\n')[0]}`))
+    await producer.find().then(
+      () => found.push(producer),
+      (error: Error) => console.log(`${producer.name} is left out: ${error.message.split('\n')[0]}`)
+    )
   }
   return found
 }
 
 function settingsOf (producer: Producer, { threads, addresses }: Variant): Settings & { readonly messages: number } {
-  return { client: producer.name, threads, addresses: Number(addresses), partitions, valueBytes, messages: options.smoke ? 1000 : producer.messages }
+  return {
+    client: producer.name,
+    threads,
+    addresses: Number(addresses),
+    partitions,
+    valueBytes,
+    messages: options.smoke ? 1000 : producer.messages
+  }
 }
 
 async function measureAll (): Promise<void> {
@@ -46,7 +70,7 @@ async function measureAll (): Promise<void> {
           await results.measure('addresses', settings, async () => {
             if (brokers.length === 0) {
               brokers = await Promise.all(variants.map(Broker.start))
-              if (!options.smoke) for (const broker of brokers) await broker.warm(installed)
+              if (!options.smoke) { for (const broker of brokers) await broker.warm(installed) }
             }
             if (!options.smoke) {
               settleDisk()
@@ -66,10 +90,16 @@ async function measureAll (): Promise<void> {
 function table (): string {
   const rows = installed.flatMap(({ name }) => Object.entries(figures).map(([title, valueOf]) => {
     const [one, two, addressed] = variants.map(({ threads, addresses }) => {
-      const rounds = results.lines.filter(({ settings }) => settings.client === name && settings.threads === threads && settings.addresses === Number(addresses))
+      const rounds = results.lines.filter(({ settings }) =>
+        settings.client === name && settings.threads === threads && settings.addresses === Number(addresses)
+      )
       return median((rounds as Line[]).map(valueOf))
     }) as [number, number, number]
     return `| ${name} | ${title} | ${[one, two, addressed, addressed / two, addressed / one].map(figure).join(' | ')} |`
   }))
-  return ['| client | figure | 1 thread | 2 threads | 2 threads, addresses | addresses ÷ 2 threads | addresses ÷ 1 thread |', `|${'---|'.repeat(7)}`, ...rows].join('\n')
+  return [
+    '| client | figure | 1 thread | 2 threads | 2 threads, addresses | addresses ÷ 2 threads | addresses ÷ 1 thread |',
+    `|${'---|'.repeat(7)}`,
+    ...rows
+  ].join('\n')
 }

@@ -1,5 +1,15 @@
 /** A load on the broker and, in the same run, on the limit: what most benches of this folder do. */
-import { type BenchOptions, printResults, type Result, Results, settleDisk, type Settings, summary, wants, warmMemory } from './harness.ts'
+import {
+  type BenchOptions,
+  printResults,
+  type Result,
+  Results,
+  settleDisk,
+  type Settings,
+  summary,
+  wants,
+  warmMemory
+} from './harness.ts'
 import { type JobOptions, type LoadOptions, runLoad } from './raw-loader.ts'
 import { dataFolder, type Flush, startLimit, startRingmq, type Subject } from './subjects.ts'
 
@@ -12,7 +22,7 @@ export interface Step {
   readonly settings: Settings
   /** Bytes that it writes: as much memory is warmed before. */
   readonly bytes: number
-  load (target: Target): LoadOptions
+  load(target: Target): LoadOptions
 }
 
 const starters: Record<string, (flush: Flush) => Promise<Subject>> = {
@@ -21,7 +31,11 @@ const starters: Record<string, (flush: Flush) => Promise<Subject>> = {
 }
 
 /** Runs all steps, both servers in turn within each round, prints the medians and returns all results. */
-export async function runBeside (name: string, options: BenchOptions, steps: readonly Step[]): Promise<readonly Result[]> {
+export async function runBeside (
+  name: string,
+  options: BenchOptions,
+  steps: readonly Step[]
+): Promise<readonly Result[]> {
   const results = new Results(name, options)
   const medians: Result[] = []
   for (const flush of ['os', 'always'] as const) {
@@ -40,7 +54,9 @@ export async function runBeside (name: string, options: BenchOptions, steps: rea
                 settleDisk()
                 warmMemory(step.bytes * 1.3)
               }
-              return await runLoad(step.load({ port: subject.port, serverPid: subject.server.pid, topic: `${name}-${index}-${round}` }))
+              return await runLoad(
+                step.load({ port: subject.port, serverPid: subject.server.pid, topic: `${name}-${index}-${round}` })
+              )
             }, round)
             lines.set(server, [...lines.get(server) ?? [], line])
           }

@@ -8,7 +8,10 @@ export const countedAfterMs = 2500
 export async function metricsOf ({ port }: Subject): Promise<(name: string) => number[]> {
   const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
   return name => {
-    const values = Array.from(page.matchAll(new RegExp(`^ringmq_${name}(?:\\{.*\\})? (\\S+)$`, 'gm')), ([, value]) => Number(value))
+    const values = Array.from(
+      page.matchAll(new RegExp(`^ringmq_${name}(?:\\{.*\\})? (\\S+)$`, 'gm')),
+      ([, value]) => Number(value)
+    )
     if (values.length === 0) throw new Error(`the broker has no metric ringmq_${name}`)
     return values
   }

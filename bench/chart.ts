@@ -20,23 +20,45 @@ const cpuPerGB = (result: Result): number | undefined => total(result.cpuPerGB)
 const figures: readonly Figure[] = [
   { title: 'Produce 1 KiB batched: CPU-s per GB', bench: 'produce-1k', settings: { partitions: 8 }, value: cpuPerGB },
   { title: 'Fetch 1 KiB: CPU-s per GB', bench: 'fetch-1k', settings: { partitions: 8 }, value: cpuPerGB },
-  { title: 'One-record requests, 64 connections: CPU µs each', bench: 'one-record', settings: { connections: 64, inFlight: 1 }, value: result => total(result.cpuPerMillion) },
-  { title: 'The same, synced: thousand requests/s', bench: 'one-record-synced', settings: { connections: 64, inFlight: 1 }, value: result => result.messagesPerSecond / 1000 },
+  {
+    title: 'One-record requests, 64 connections: CPU µs each',
+    bench: 'one-record',
+    settings: { connections: 64, inFlight: 1 },
+    value: result => total(result.cpuPerMillion)
+  },
+  {
+    title: 'The same, synced: thousand requests/s',
+    bench: 'one-record-synced',
+    settings: { connections: 64, inFlight: 1 },
+    value: result => result.messagesPerSecond / 1000
+  },
   { title: 'Produce to consume: p99 ms', bench: 'latency', settings: {}, value: result => result.latencyMs?.p99 },
   { title: 'Ready after: seconds', bench: 'startup', settings: {}, value: result => result.seconds }
 ]
 /** Without Tansu: beside its bars for CPU time, the others could not be told apart. */
-const names: Readonly<Record<string, string>> = { ringmq: 'RingMQ', kafka: 'Kafka', redis: 'Redis', nats: 'NATS', iggy: 'Iggy', limit: 'limit' }
+const names: Readonly<Record<string, string>> = {
+  ringmq: 'RingMQ',
+  kafka: 'Kafka',
+  redis: 'Redis',
+  nats: 'NATS',
+  iggy: 'Iggy',
+  limit: 'limit'
+}
 
 /** Medians of the figures that `lines` hold. */
 export function chartValues (lines: readonly Result[]): { figure: string, server: string, value: number }[] {
   return figures.flatMap(figure => Object.keys(names).flatMap(server => {
     const values = lines
-      .filter(line => line.bench === figure.bench && line.settings.server === server && Object.entries({ ...figure.settings }).every(([name, value]) => line.settings[name] === value))
+      .filter(line =>
+        line.bench === figure.bench && line.settings.server === server &&
+        Object.entries({ ...figure.settings }).every(([name, value]) => line.settings[name] === value)
+      )
       // Where a row holds both ways of flushing, the picture shows the one that Kafka was measured with.
       .filter(line => line.bench !== 'produce-1k' || line.settings.flush === 'os')
       .map(line => figure.value(line) ?? NaN)
-    return values.length === 0 ? [] : [{ figure: figure.title, server: names[server]!, value: Number(median(values).toPrecision(3)) }]
+    return values.length === 0
+      ? []
+      : [{ figure: figure.title, server: names[server]!, value: Number(median(values).toPrecision(3)) }]
   }))
 }
 
@@ -55,7 +77,10 @@ export async function drawChart (values: ReturnType<typeof chartValues>): Promis
       data: { values: values.filter(({ figure }) => figure === title) },
       encoding: { x, y },
       layer: [
-        { mark: { type: 'bar' }, encoding: { color: { condition: { test: "datum.server === 'RingMQ'", value: '#c0392b' }, value: '#95a5a6' } } },
+        {
+          mark: { type: 'bar' },
+          encoding: { color: { condition: { test: "datum.server === 'RingMQ'", value: '#c0392b' }, value: '#95a5a6' } }
+        },
         { mark: { type: 'text', align: 'left', dx: 3 }, encoding: { text: { field: 'value' } } }
       ]
     }))

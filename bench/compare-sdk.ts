@@ -50,7 +50,9 @@ const broker = `127.0.0.1:${port}`
 try {
   await using client = new RingMQ({ brokers: broker })
   const batch = Array(1000).fill({ topic: 'read', value: Buffer.alloc(valueBytes, 'ringmq ') })
-  for (let sent = 0; sent <= (warmupTurns + turns) * messages; sent += batch.length) await client.producer().sendBatch(batch)
+  for (let sent = 0; sent <= (warmupTurns + turns) * messages; sent += batch.length) {
+    await client.producer().sendBatch(batch)
+  }
   for (const work of works) {
     const rounds: number[][] = []
     for (let round = 0; round < options.rounds; round++) rounds.push(await runRound(broker, work, round))

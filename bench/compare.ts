@@ -15,7 +15,12 @@ import { dataFolder, startRingmq, type Subject } from './subjects.ts'
 import { Codec, compress, decompress } from '../src/record/compression.ts'
 import { batchField, recordBatch, sealBatch } from './wire.ts'
 
-interface Load { readonly name: string, readonly recordsPerBatch: number, readonly requests: number, readonly compressed?: boolean }
+interface Load {
+  readonly name: string
+  readonly recordsPerBatch: number
+  readonly requests: number
+  readonly compressed?: boolean
+}
 
 const options = benchOptions()
 const [revision = 'HEAD'] = options.names
@@ -29,7 +34,13 @@ const ways = [
   { key: 'this', name: 'this checkout', flags: [], limit: 1.03 },
   { key: 'control', name: 'the earlier commit again, as a control', flags: [], isControl: true, limit: 1.03 },
   { key: 'unchecked', name: 'with log.check_records off', flags: ['--log-check-records', 'false'], limit: 1.03 },
-  { key: 'delay', name: 'a topic whose messages can be delayed, and are not', flags: [], topic: { 'ringmq.delay': 'true' }, limit: 1.5 }
+  {
+    key: 'delay',
+    name: 'a topic whose messages can be delayed, and are not',
+    flags: [],
+    topic: { 'ringmq.delay': 'true' },
+    limit: 1.5
+  }
 ].filter(({ key }) => wants(options.servers, key))
 const connections = 8
 const inFlight = 5
@@ -42,7 +53,10 @@ const batchOf = ({ recordsPerBatch, compressed = false }: Load): Buffer<ArrayBuf
   const random = (): number => compressed ? (state = state * 1_103_515_245 + 12_345 & 0x7fffffff) >>> 8 & 0xffff : state
   const batch = recordBatch({ count: recordsPerBatch, valueBytes: 1024, timestamp: Date.now(), random })
   if (!compressed) return batch
-  const packed = Buffer.concat([batch.subarray(0, batchField.records), compress(Codec.lz4, batch.subarray(batchField.records))])
+  const packed = Buffer.concat([
+    batch.subarray(0, batchField.records),
+    compress(Codec.lz4, batch.subarray(batchField.records))
+  ])
   packed.writeInt16BE(Codec.lz4, batchField.attributes)
   sealBatch(packed)
   return packed
@@ -60,14 +74,29 @@ function unpackingOf (load: Load): number {
 }
 
 /** Runs one turn and returns the CPU µs that a request cost. */
-async function runTurn ({ port, server }: Subject, load: Load, topicSettings?: Readonly<Record<string, string>>): Promise<number> {
+async function runTurn (
+  { port, server }: Subject,
+  load: Load,
+  topicSettings?: Readonly<Record<string, string>>
+): Promise<number> {
   const { name, recordsPerBatch, requests } = load
   const client = await Client.connect(port)
   await client.createTopic(name, 1, topicSettings)
   const ledger = new OffsetLedger(await client.offsets(name, 1, -1), requests, recordsPerBatch)
   const batch = batchOf(load)
-  const protocols = Array.from({ length: connections }, () => new KafkaAppend(ledger, name, { port, partitions: [0] }, batch, inFlight))
-  const { ranSeconds } = await runAppends({ port, connections, inFlight, warmupRequests: 0, requests, secondsMax: 60, serverPid: server.pid }, protocols)
+  const protocols = Array.from(
+    { length: connections },
+    () => new KafkaAppend(ledger, name, { port, partitions: [0] }, batch, inFlight)
+  )
+  const { ranSeconds } = await runAppends({
+    port,
+    connections,
+    inFlight,
+    warmupRequests: 0,
+    requests,
+    secondsMax: 60,
+    serverPid: server.pid
+  }, protocols)
   ledger.verify(await client.offsets(name, 1, -1))
   client.close()
   return ranSeconds / requests * 1e6
@@ -91,7 +120,15 @@ const rounds = new Map(wanted.map(load => [load, [] as number[][]]))
 for (let round = 0; round < options.rounds; round++) {
   const subjects = [await startRingmq({ flush: 'os', threads: 1, dataDir: dataFolder('base'), root })]
   for (const [index, { flags, isControl = false }] of ways.entries()) {
-    subjects.push(await startRingmq({ flush: 'os', threads: 1, dataDir: dataFolder(`way-${index}`), flags, ...isControl ? { root } : {} }))
+    subjects.push(
+      await startRingmq({
+        flush: 'os',
+        threads: 1,
+        dataDir: dataFolder(`way-${index}`),
+        flags,
+        ...isControl ? { root } : {}
+      })
+    )
   }
   for (const load of wanted) {
     const costs = await runRound(subjects, load)
@@ -101,7 +138,11 @@ for (let round = 0; round < options.rounds; round++) {
   await Promise.all(subjects.map(async subject => await subject.stop()))
 }
 
-console.log(`| produce requests | CPU µs a request, ${revision} | ${ways.map(({ name, limit }) => `${name}, ÷ ${revision} (limit ${limit})`).join(' | ')} |`)
+console.log(
+  `| produce requests | CPU µs a request, ${revision} | ${
+    ways.map(({ name, limit }) => `${name}, ÷ ${revision} (limit ${limit})`).join(' | ')
+  } |`
+)
 console.log(`|---|---|${ways.map(() => '---|').join('')}`)
 for (const [{ name }, costs] of rounds) {
   const cells = ways.map(({ limit }, index) => {
@@ -112,5 +153,7 @@ for (const [{ name }, costs] of rounds) {
   })
   console.log(`| ${name} | ${figure(median(costs.map(([base]) => base!)))} | ${cells.join(' | ')} |`)
 }
-for (const load of wanted) if (load.compressed === true) console.log(`${load.name}: to unpack one takes ${figure(unpackingOf(load))} µs`)
+for (const load of wanted) {
+  if (load.compressed === true) console.log(`${load.name}: to unpack one takes ${figure(unpackingOf(load))} µs`)
+}
 process.exit(0)

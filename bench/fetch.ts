@@ -5,13 +5,24 @@ import { benchOptions, values } from './harness.ts'
 const options = benchOptions()
 const messages = options.smoke ? 300 : 1_000_000
 const passes = options.smoke ? 1 : 4
-const steps = values(options, [1, 8]).flatMap(partitions => values(options, [2 ** 20, 2 ** 18, 2 ** 16]).map((maxBytes): Step => ({
-  name: 'fetch',
-  flush: 'os',
-  settings: { partitions, maxBytes, messages, passes },
-  bytes: messages * 1040,
-  load: target => ({ load: 'fetch', ...target, valueBytes: 1024, partitions, connections: 1, maxBytes, messages, passes })
-})))
+const steps = values(options, [1, 8]).flatMap(partitions =>
+  values(options, [2 ** 20, 2 ** 18, 2 ** 16]).map((maxBytes): Step => ({
+    name: 'fetch',
+    flush: 'os',
+    settings: { partitions, maxBytes, messages, passes },
+    bytes: messages * 1040,
+    load: target => ({
+      load: 'fetch',
+      ...target,
+      valueBytes: 1024,
+      partitions,
+      connections: 1,
+      maxBytes,
+      messages,
+      passes
+    })
+  }))
+)
 
 await runBeside('fetch', options, steps)
 process.exit(0)

@@ -48,17 +48,31 @@ export function benchOptions (args: readonly string[] = process.argv.slice(2)): 
     }
   })
   const rounds = Number(named.rounds ?? (named.smoke ? 1 : 5))
-  if (!Number.isInteger(rounds) || rounds < 1 || rounds > 100) throw new Error(`--rounds ${named.rounds}: expected 1 to 100`)
-  return { smoke: named.smoke, again: named.again, rounds, rows: listed(named.rows), servers: listed(named.servers), out: named.out ?? (named.smoke ? undefined : join(projectRoot, 'bench', 'out')), names: positionals }
+  if (!Number.isInteger(rounds) || rounds < 1 || rounds > 100) {
+    throw new Error(`--rounds ${named.rounds}: expected 1 to 100`)
+  }
+  return {
+    smoke: named.smoke,
+    again: named.again,
+    rounds,
+    rows: listed(named.rows),
+    servers: listed(named.servers),
+    out: named.out ?? (named.smoke ? undefined : join(projectRoot, 'bench', 'out')),
+    names: positionals
+  }
 }
 
 /** The values of a setting to go through: for a smoke run the last one stands for all. */
-export function values<T> (options: Pick<BenchOptions, 'smoke'>, all: readonly T[]): readonly T[] { return options.smoke ? all.slice(-1) : all }
+export function values<T> (options: Pick<BenchOptions, 'smoke'>, all: readonly T[]): readonly T[] {
+  return options.smoke ? all.slice(-1) : all
+}
 
 const listed = (text: string): string[] => text.split(',').filter(Boolean)
 
 /** Whether `name` was asked for: nothing named means everything. */
-export function wants (named: readonly string[], name: string): boolean { return named.length === 0 || named.includes(name) }
+export function wants (named: readonly string[], name: string): boolean {
+  return named.length === 0 || named.includes(name)
+}
 
 export interface Percentiles {
   readonly p50: number
@@ -117,7 +131,12 @@ export function total (cpu: Cpu | undefined): number | undefined {
 }
 
 function git (...args: string[]): string {
-  return execFileSync('git', args, { cwd: projectRoot, encoding: 'utf8', maxBuffer: 1 << 28, stdio: ['ignore', 'pipe', 'ignore'] })
+  return execFileSync('git', args, {
+    cwd: projectRoot,
+    encoding: 'utf8',
+    maxBuffer: 1 << 28,
+    stdio: ['ignore', 'pipe', 'ignore']
+  })
 }
 
 /** The commit; where src or bench differ from it, with a hash of the difference, so that results of two states never mix. */
@@ -163,7 +182,12 @@ export class Results {
   }
 
   /** Runs one measurement and appends its line, or returns the line that is there already. */
-  async measure (bench: string, settings: Settings, run: () => Measurement | Promise<Measurement>, round = 0): Promise<Result> {
+  async measure (
+    bench: string,
+    settings: Settings,
+    run: () => Measurement | Promise<Measurement>,
+    round = 0
+  ): Promise<Result> {
     const identity = { bench, settings, round, commit: this.#commit }
     const known = this.#again ? undefined : this.#known.get(keyOf(identity))
     if (known !== undefined) {
@@ -171,9 +195,10 @@ export class Results {
       return known
     }
     const measured = await run()
-    const per = (units: number): Cpu | undefined => measured.cpu === undefined || units === 0
-      ? undefined
-      : { user: measured.cpu.user / units, system: measured.cpu.system / units }
+    const per = (units: number): Cpu | undefined =>
+      measured.cpu === undefined || units === 0
+        ? undefined
+        : { user: measured.cpu.user / units, system: measured.cpu.system / units }
     const line: Result = {
       ...identity,
       node: process.version,
@@ -198,27 +223,56 @@ function keyOf ({ bench, settings, round, commit }: Pick<Result, 'bench' | 'sett
 /** One line whose figures are the medians of the lines of several rounds. */
 export function summary (lines: readonly Result[]): Result {
   const of = (value: (line: Result) => number | undefined): number => median(lines.map(line => value(line) ?? NaN))
-  const cpu = (name: 'cpuPerMillion' | 'cpuPerGB'): Cpu | undefined => lines[0]![name] === undefined ? undefined : { user: of(line => line[name]?.user), system: of(line => line[name]?.system) }
+  const cpu = (name: 'cpuPerMillion' | 'cpuPerGB'): Cpu | undefined =>
+    lines[0]![name] === undefined
+      ? undefined
+      : { user: of(line => line[name]?.user), system: of(line => line[name]?.system) }
   return {
     ...lines[0]!,
     messagesPerSecond: of(line => line.messagesPerSecond),
     bytesPerSecond: of(line => line.bytesPerSecond),
     cpuPerMillion: cpu('cpuPerMillion'),
     cpuPerGB: cpu('cpuPerGB'),
-    latencyMs: lines[0]!.latencyMs === undefined ? undefined : { p50: of(line => line.latencyMs?.p50), p99: of(line => line.latencyMs?.p99), p999: of(line => line.latencyMs?.p999) },
-    peakRssBytes: lines[0]!.peakRssBytes === undefined ? undefined : Math.max(...lines.map(line => line.peakRssBytes ?? 0))
+    latencyMs: lines[0]!.latencyMs === undefined
+      ? undefined
+      : {
+        p50: of(line => line.latencyMs?.p50),
+        p99: of(line => line.latencyMs?.p99),
+        p999: of(line => line.latencyMs?.p999)
+      },
+    peakRssBytes: lines[0]!.peakRssBytes === undefined
+      ? undefined
+      : Math.max(...lines.map(line => line.peakRssBytes ?? 0))
   }
 }
 
 /** A number with three significant digits, or a dash. */
 export function figure (value: number | undefined): string {
   if (value === undefined || !Number.isFinite(value)) return '–'
-  return value !== 0 && Math.abs(value) < 1000 ? String(Number(value.toPrecision(3))) : Math.round(value).toLocaleString('en')
+  return value !== 0 && Math.abs(value) < 1000
+    ? String(Number(value.toPrecision(3)))
+    : Math.round(value).toLocaleString('en')
 }
 
 /** Prints results as a table, one line each. */
 export function printResults (lines: readonly Result[]): void {
-  const table = new Table({ head: ['bench', 'settings', 'msg/s', 'MB/s', 'CPU µs/msg', 'CPU-s/GB user + system', 'p50 ms', 'p99', 'p99.9', 'peak MiB', 'checksum'], style: { head: [], border: [] }, chars: { mid: '', 'left-mid': '', 'mid-mid': '', 'right-mid': '' } })
+  const table = new Table({
+    head: [
+      'bench',
+      'settings',
+      'msg/s',
+      'MB/s',
+      'CPU µs/msg',
+      'CPU-s/GB user + system',
+      'p50 ms',
+      'p99',
+      'p99.9',
+      'peak MiB',
+      'checksum'
+    ],
+    style: { head: [], border: [] },
+    chars: { mid: '', 'left-mid': '', 'mid-mid': '', 'right-mid': '' }
+  })
   for (const line of lines) {
     const perMessage = total(line.cpuPerMillion)
     table.push([
@@ -228,7 +282,9 @@ export function printResults (lines: readonly Result[]): void {
       figure(line.bytesPerSecond / 1e6),
       figure(perMessage),
       line.cpuPerGB === undefined ? '–' : `${figure(line.cpuPerGB.user)} + ${figure(line.cpuPerGB.system)}`,
-      figure(line.latencyMs?.p50), figure(line.latencyMs?.p99), figure(line.latencyMs?.p999),
+      figure(line.latencyMs?.p50),
+      figure(line.latencyMs?.p99),
+      figure(line.latencyMs?.p999),
       figure(line.peakRssBytes === undefined ? undefined : line.peakRssBytes / 2 ** 20),
       line.checksum
     ])
@@ -243,7 +299,10 @@ export function printResults (lines: readonly Result[]): void {
  */
 export function warmMemory (bytes: number): void {
   const mebibytes = Math.ceil(Math.min(bytes, 2 ** 32) / 2 ** 20)
-  execFileSync(process.execPath, ['-e', `const kept = []; for (let i = 0; i < ${mebibytes}; i++) kept.push(Buffer.allocUnsafeSlow(1 << 20).fill(1))`])
+  execFileSync(process.execPath, [
+    '-e',
+    `const kept = []; for (let i = 0; i < ${mebibytes}; i++) kept.push(Buffer.allocUnsafeSlow(1 << 20).fill(1))`
+  ])
 }
 
 /** Waits until the disk holds what was written, so that one run does not pay for the one before. */
@@ -260,5 +319,7 @@ export class Checksum {
     return this
   }
 
-  toString (): string { return (this.#state >>> 0).toString(16).padStart(8, '0') }
+  toString (): string {
+    return (this.#state >>> 0).toString(16).padStart(8, '0')
+  }
 }

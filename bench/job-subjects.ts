@@ -7,10 +7,18 @@ import { dataFolder, type RingmqOptions, startRingmq, type Subject } from './sub
 /** Each waits up to 10 s for the leader, which reads all jobs first. */
 const questionsMax = 30
 
-export async function startJobs (options: Pick<RingmqOptions, 'flush' | 'keepData' | 'root' | 'env'>): Promise<Subject> {
+export async function startJobs (
+  options: Pick<RingmqOptions, 'flush' | 'keepData' | 'root' | 'env'>
+): Promise<Subject> {
   const port = await freePort()
-  const subject = await startRingmq({ ...options, flags: ['--jobs-port', String(port), '--log-internal-flush', options.flush], dataDir: dataFolder('ringmq-jobs') })
+  const subject = await startRingmq({
+    ...options,
+    flags: ['--jobs-port', String(port), '--log-internal-flush', options.flush],
+    dataDir: dataFolder('ringmq-jobs')
+  })
   // The port opens a moment after the other one.
-  for (let left = questionsMax; !await answersJobs(port).catch(async () => await sleep(100, false));) if (--left === 0) throw new Error('the job queue does not answer')
+  for (let left = questionsMax; !await answersJobs(port).catch(async () => await sleep(100, false));) {
+    if (--left === 0) throw new Error('the job queue does not answer')
+  }
   return { ...subject, port }
 }

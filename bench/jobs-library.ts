@@ -5,9 +5,28 @@
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
-import { BrokerStorage, type Job, JobQueue, type JobStorage, MemoryStorage, MySQLStorage, RedisStorage, SQLiteStorage } from '../src/jobs/index.ts'
+import {
+  BrokerStorage,
+  type Job,
+  JobQueue,
+  type JobStorage,
+  MemoryStorage,
+  MySQLStorage,
+  RedisStorage,
+  SQLiteStorage
+} from '../src/jobs/index.ts'
 import { MySQLServer } from '../test/jobs/mysql-server.ts'
-import { benchOptions, Checksum, type Measurement, printResults, type Result, Results, settleDisk, summary, wants } from './harness.ts'
+import {
+  benchOptions,
+  Checksum,
+  type Measurement,
+  printResults,
+  type Result,
+  Results,
+  settleDisk,
+  summary,
+  wants
+} from './harness.ts'
 import { startRedis } from './peers/redis.ts'
 import { type Cpu, cpuOfProcess, cpuSince } from './process-stats.ts'
 import { dataFolder, startRingmq } from './subjects.ts'
@@ -27,7 +46,10 @@ interface Opened {
 
 const starters: Record<string, () => Promise<Opened>> = {
   memory: async () => ({ storage: new MemoryStorage(), stop: async () => {} }),
-  SQLite: async () => ({ storage: new SQLiteStorage({ path: join(emptyFolder('sqlite'), 'jobs.db') }), stop: async () => {} }),
+  SQLite: async () => ({
+    storage: new SQLiteStorage({ path: join(emptyFolder('sqlite'), 'jobs.db') }),
+    stop: async () => {}
+  }),
   Redis: async () => {
     const { port, server: { pid }, stop } = await startRedis('always')
     return { storage: new RedisStorage({ url: `redis://127.0.0.1:${port}` }), pid, stop }
@@ -36,9 +58,19 @@ const starters: Record<string, () => Promise<Opened>> = {
     // Its folder is on the same disk as those of the others.
     process.env.TMPDIR = emptyFolder('mariadb')
     const ends: Array<() => Promise<void>> = []
-    const { url, socket } = await MySQLServer.start({ teardown: (end: () => Promise<void>) => { ends.unshift(end) } } as unknown as Test)
+    const { url, socket } = await MySQLServer.start({
+      teardown: (end: () => Promise<void>) => {
+        ends.unshift(end)
+      }
+    } as unknown as Test)
     const pid = Number(readFileSync(join(dirname(socket), 'pid'), 'utf8'))
-    return { storage: new MySQLStorage({ url }), pid, stop: async () => { for (const end of ends) await end() } }
+    return {
+      storage: new MySQLStorage({ url }),
+      pid,
+      stop: async () => {
+        for (const end of ends) await end()
+      }
+    }
   },
   ringmq: async () => {
     const { port, server: { pid }, stop } = await startRingmq({ flush: 'always' })
@@ -95,8 +127,17 @@ async function run (queue: JobQueue, pid: number | undefined, work: Work, count:
   const start = process.hrtime.bigint()
   await Promise.all(Array.from({ length: workersOf[work] }, workOn))
   const seconds = Number(process.hrtime.bigint() - start) / 1e9
-  const cpu = cpuNow().map((after, index) => cpuSince(before[index]!, after)).reduce((a, b) => ({ user: a.user + b.user, system: a.system + b.system }))
-  return { messages: count, bytes: count * valueBytes, seconds, cpu, checksum: new Checksum().add(taken.reduce((sum, isTaken) => sum + isTaken, 0)).toString() }
+  const cpu = cpuNow().map((after, index) => cpuSince(before[index]!, after)).reduce((a, b) => ({
+    user: a.user + b.user,
+    system: a.system + b.system
+  }))
+  return {
+    messages: count,
+    bytes: count * valueBytes,
+    seconds,
+    cpu,
+    checksum: new Checksum().add(taken.reduce((sum, isTaken) => sum + isTaken, 0)).toString()
+  }
 }
 
 const results = new Results('jobs-library', options)
@@ -107,19 +148,21 @@ for (const work of Object.keys(workersOf) as Work[]) {
   // One storage after the other in each round: what else the machine does concerns all of them.
   for (let round = 0; round < options.rounds; round++) {
     for (const server of servers) {
-      lines.push(await results.measure(work, { server, workers: workersOf[work], valueBytes }, async () => {
-        if (!options.smoke) settleDisk()
-        const { storage, pid, stop } = await starters[server]!()
-        const queue = await new JobQueue({ storage }).start()
-        try {
-          const jobs = options.smoke ? 400 : jobsOf[work]
-          if (!options.smoke) await run(queue, pid, work, jobs / 5)
-          return await run(queue, pid, work, jobs)
-        } finally {
-          await queue.stop()
-          await stop()
-        }
-      }, round))
+      lines.push(
+        await results.measure(work, { server, workers: workersOf[work], valueBytes }, async () => {
+          if (!options.smoke) settleDisk()
+          const { storage, pid, stop } = await starters[server]!()
+          const queue = await new JobQueue({ storage }).start()
+          try {
+            const jobs = options.smoke ? 400 : jobsOf[work]
+            if (!options.smoke) await run(queue, pid, work, jobs / 5)
+            return await run(queue, pid, work, jobs)
+          } finally {
+            await queue.stop()
+            await stop()
+          }
+        }, round)
+      )
     }
   }
   for (const server of servers) medians.push(summary(lines.filter(({ settings }) => settings.server === server)))

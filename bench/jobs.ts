@@ -42,15 +42,29 @@ for (const work of Object.keys(rows) as JobWork[]) {
     if (!wants(options.servers, server)) continue
     const lines: Result[] = []
     for (let round = 0; round < options.rounds; round++) {
-      lines.push(await results.measure(work, { server, flush, connections, valueBytes }, async () => {
-        if (!options.smoke) settleDisk()
-        const subject = await start(flush)
-        const run = async (work: JobWork, jobs: number): ReturnType<typeof runLoad> => await runLoad({ load: server === 'bullmq' ? 'bullmq-jobs' : 'jobs', port: subject.port, serverPid: subject.server.pid, work, connections, valueBytes, jobs: options.smoke ? connections : jobs, ...work === 'cycle' ? { secondsMax: cycleSecondsMax } : {} })
-        try {
-          for (const step of before) await run(step.work, step.jobs)
-          return await run(work, jobs)
-        } finally { await subject.stop() }
-      }, round))
+      lines.push(
+        await results.measure(work, { server, flush, connections, valueBytes }, async () => {
+          if (!options.smoke) settleDisk()
+          const subject = await start(flush)
+          const run = async (work: JobWork, jobs: number): ReturnType<typeof runLoad> =>
+            await runLoad({
+              load: server === 'bullmq' ? 'bullmq-jobs' : 'jobs',
+              port: subject.port,
+              serverPid: subject.server.pid,
+              work,
+              connections,
+              valueBytes,
+              jobs: options.smoke ? connections : jobs,
+              ...work === 'cycle' ? { secondsMax: cycleSecondsMax } : {}
+            })
+          try {
+            for (const step of before) await run(step.work, step.jobs)
+            return await run(work, jobs)
+          } finally {
+            await subject.stop()
+          }
+        }, round)
+      )
     }
     medians.push(summary(lines))
   }

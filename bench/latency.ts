@@ -10,6 +10,13 @@ await runBeside('latency', options, [{
   flush: 'os',
   settings: { perSecond: 1000, valueBytes: 1024, messages },
   bytes: messages * 1100,
-  load: target => ({ load: 'latency', ...target, valueBytes: 1024, perSecond: 1000, warmupMessages: options.smoke ? 10 : 3000, messages })
+  load: target => ({
+    load: 'latency',
+    ...target,
+    valueBytes: 1024,
+    perSecond: 1000,
+    warmupMessages: options.smoke ? 10 : 3000,
+    messages
+  })
 }])
 process.exit(0)

@@ -19,7 +19,9 @@ class Pool {
     return Buffer.allocUnsafeSlow(Math.max(bytes, 2 ** 20 + 4096))
   }
 
-  give (buffer: Buffer<ArrayBuffer>): void { if (this.#free.length < 64) this.#free.push(buffer) }
+  give (buffer: Buffer<ArrayBuffer>): void {
+    if (this.#free.length < 64) this.#free.push(buffer)
+  }
 }
 export const pool = new Pool()
 
@@ -47,7 +49,10 @@ export class Partition {
   constructor (path: string, sync: SyncKind) {
     this.#path = path
     this.#sync = sync
-    this.#fd = openSync(this.#path, constants.O_CREAT | constants.O_RDWR | constants.O_TRUNC | (sync === 'dsync' ? constants.O_DSYNC : 0))
+    this.#fd = openSync(
+      this.#path,
+      constants.O_CREAT | constants.O_RDWR | constants.O_TRUNC | (sync === 'dsync' ? constants.O_DSYNC : 0)
+    )
     this.#readFd = openSync(this.#path, 'r')
   }
 
@@ -67,8 +72,12 @@ export class Partition {
       const previous = this.#parts.at(-1)
       kept.set(batch)
       // Neighbours in the arena are one piece to write.
-      if (this.#arenaEnd > 0 && previous?.buffer === this.#arena.buffer) this.#parts[this.#parts.length - 1] = this.#arena.subarray(previous.byteOffset - this.#arena.byteOffset, this.#arenaEnd + batch.length)
-      else this.#parts.push(kept)
+      if (this.#arenaEnd > 0 && previous?.buffer === this.#arena.buffer) {
+        this.#parts[this.#parts.length - 1] = this.#arena.subarray(
+          previous.byteOffset - this.#arena.byteOffset,
+          this.#arenaEnd + batch.length
+        )
+      } else this.#parts.push(kept)
       this.#arenaEnd += batch.length
     } else this.#parts.push(kept)
     kept.writeInt32BE(Math.floor(baseOffset / 2 ** 32), 0)
@@ -106,7 +115,9 @@ export class Partition {
     lent.push(this.#arena)
     this.#arena = pool.take(0)
     this.#arenaEnd = 0
-    const synced = this.#sync === 'dsync' ? finish : (error: Error | null) => error !== null ? finish(error) : fdatasync(this.#fd, finish)
+    const synced = this.#sync === 'dsync'
+      ? finish
+      : (error: Error | null) => error !== null ? finish(error) : fdatasync(this.#fd, finish)
     const store = (): void => {
       const [only] = parts
       if (parts.length === 1) write(this.#fd, only!, 0, only!.length, start, synced)
@@ -115,7 +126,10 @@ export class Partition {
     if (position <= this.#allocated || bytes > preallocateGroupBytes) return store()
     const from = Math.max(start, this.#allocated)
     this.#allocated = from + zeros.length
-    write(this.#fd, zeros, 0, zeros.length, from, error => { if (error !== null) throw error; store() })
+    write(this.#fd, zeros, 0, zeros.length, from, error => {
+      if (error !== null) throw error
+      store()
+    })
   }
 
   /** Reads from the batch that holds `offset` on into `target` at `at`; returns the bytes read. A batch larger than the room is cut. */

@@ -39,7 +39,10 @@ class Broker implements Topics {
 
   create (name: string, partitions: number): void {
     if (this.topics.has(name) || !/^[\w.-]{1,200}$/.test(name)) return
-    this.topics.set(name, Array.from({ length: partitions }, (_, index) => new Partition(join(dataDir, `${name}-${index}.log`), sync)))
+    this.topics.set(
+      name,
+      Array.from({ length: partitions }, (_, index) => new Partition(join(dataDir, `${name}-${index}.log`), sync))
+    )
   }
 
   delete (name: string): void {
@@ -47,14 +50,28 @@ class Broker implements Topics {
     this.topics.delete(name)
   }
 
-  partitions (name: string): number | undefined { return this.topics.get(name)?.length }
-  ends (name: string): number[] { return this.topics.get(name)!.map(partition => partition.visible) }
+  partitions (name: string): number | undefined {
+    return this.topics.get(name)?.length
+  }
+  ends (name: string): number[] {
+    return this.topics.get(name)!.map(partition => partition.visible)
+  }
 }
 const broker = new Broker()
 
 /** One partition of a fetch, as asked. */
-interface FetchPart { readonly topic: string, readonly partition: number, readonly offset: number, readonly maxBytes: number }
-interface Waiting { readonly correlation: number, readonly parts: readonly FetchPart[], readonly timer: NodeJS.Timeout, due: boolean }
+interface FetchPart {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly maxBytes: number
+}
+interface Waiting {
+  readonly correlation: number
+  readonly parts: readonly FetchPart[]
+  readonly timer: NodeJS.Timeout
+  due: boolean
+}
 
 /** The batches and answers of a loop turn, and the memory that its writes need; while one is being synced, the next forms. */
 let dirty = new Set<Partition>()
@@ -88,7 +105,11 @@ function endTurn (): void {
   }
   if (left === 0) return finish()
   flushing = true
-  for (const partition of partitions) partition.flush(memory, () => { if (--left === 0) finish() })
+  for (const partition of partitions) {
+    partition.flush(memory, () => {
+      if (--left === 0) finish()
+    })
+  }
 }
 
 const shared = Buffer.allocUnsafeSlow(readBytes)
@@ -111,16 +132,27 @@ class Connection implements ConnectionLike {
     this.#socket = new Socket({
       // @ts-expect-error: the types know no `handle`; a socket made from one is how a shared read buffer comes to an accepted connection
       handle,
-      onread: { buffer: () => this.#nextBuffer(), callback: (bytes: number) => { this.#received(bytes); return true } }
+      onread: {
+        buffer: () => this.#nextBuffer(),
+        callback: (bytes: number) => {
+          this.#received(bytes)
+          return true
+        }
+      }
     })
     this.#socket.setNoDelay(true)
-    this.#socket.on('error', () => {}).on('close', () => { clearTimeout(this.#waiting?.timer); waiting.delete(this) })
+    this.#socket.on('error', () => {}).on('close', () => {
+      clearTimeout(this.#waiting?.timer)
+      waiting.delete(this)
+    })
     this.#socket.resume()
   }
 
   /** Where the next bytes go: the shared buffer, or right into a large frame that is under way. */
   #nextBuffer (): Buffer {
-    if (this.#frame !== undefined && this.#frameBytes - this.#frameEnd > directBytes) return this.#frame.subarray(this.#frameEnd, this.#frameBytes)
+    if (this.#frame !== undefined && this.#frameBytes - this.#frameEnd > directBytes) {
+      return this.#frame.subarray(this.#frameEnd, this.#frameBytes)
+    }
     return shared
   }
 
@@ -176,9 +208,14 @@ class Connection implements ConnectionLike {
     const key = bytes.readInt16BE(at)
     const body = at + 10 + Math.max(0, bytes.readInt16BE(at + 8))
     switch (key) {
-      case apiKey.produce: return this.#produce(bytes, body, correlation, mayLend && end - at > directBytes)
-      case apiKey.fetch: this.#fetch(bytes, body, correlation); return false
-      default: answer(this, broker, listening.port, key, bytes.readInt16BE(at + 2), correlation, bytes.subarray(body, end)); return false
+      case apiKey.produce:
+        return this.#produce(bytes, body, correlation, mayLend && end - at > directBytes)
+      case apiKey.fetch:
+        this.#fetch(bytes, body, correlation)
+        return false
+      default:
+        answer(this, broker, listening.port, key, bytes.readInt16BE(at + 2), correlation, bytes.subarray(body, end))
+        return false
     }
   }
 
@@ -202,7 +239,9 @@ class Connection implements ConnectionLike {
         const index = bytes.readInt32BE(at)
         const length = bytes.readInt32BE(at + 4)
         const partition = partitions?.[index]
-        const baseOffset = partition === undefined ? -1 : partition.append(bytes.subarray(at + 8, at + 8 + length), mayLend, lent)
+        const baseOffset = partition === undefined
+          ? -1
+          : partition.append(bytes.subarray(at + 8, at + 8 + length), mayLend, lent)
         if (baseOffset >= 0) {
           dirty.add(partition!)
           keeps = mayLend
@@ -233,7 +272,12 @@ class Connection implements ConnectionLike {
       const topic = bytes.toString('latin1', at + 2, nameEnd)
       let count = bytes.readInt32BE(nameEnd)
       for (at = nameEnd + 4; count > 0; count--, at += 16) {
-        parts.push({ topic, partition: bytes.readInt32BE(at), offset: bytes.readInt32BE(at + 4) * 2 ** 32 + bytes.readUInt32BE(at + 8), maxBytes: Math.min(pieceBytes, bytes.readInt32BE(at + 12)) })
+        parts.push({
+          topic,
+          partition: bytes.readInt32BE(at),
+          offset: bytes.readInt32BE(at + 4) * 2 ** 32 + bytes.readUInt32BE(at + 8),
+          maxBytes: Math.min(pieceBytes, bytes.readInt32BE(at + 12))
+        })
       }
     }
     if (this.#groups === 0 && (maxWaitMs === 0 || this.#available(parts))) return this.#answerFetch(correlation, parts)
@@ -280,7 +324,9 @@ class Connection implements ConnectionLike {
           at = target.writeInt32BE(visible | 0, at)
         }
         at = target.writeInt32BE(-1, at)
-        const bytes = partition !== undefined && part.offset < visible ? partition.read(part.offset, target, at + 4, part.maxBytes) : 0
+        const bytes = partition !== undefined && part.offset < visible
+          ? partition.read(part.offset, target, at + 4, part.maxBytes)
+          : 0
         at = target.writeInt32BE(bytes, at) + bytes
       }
     }
@@ -322,10 +368,21 @@ class Connection implements ConnectionLike {
     if (this.#socket.writableLength > 0) this.#out = Buffer.allocUnsafeSlow(1024)
   }
 
-  #room (bytes: number): void { if (this.#outEnd + bytes > this.#out.length) this.#out = grown(this.#out, (this.#outEnd + bytes) * 2, this.#outEnd) }
-  #int16 (value: number): void { this.#room(2); this.#outEnd = this.#out.writeInt16BE(value, this.#outEnd) }
-  #int32 (value: number): void { this.#room(4); this.#outEnd = this.#out.writeInt32BE(value, this.#outEnd) }
-  #int64 (value: number): void { this.#int32(Math.floor(value / 2 ** 32)); this.#int32(value | 0) }
+  #room (bytes: number): void {
+    if (this.#outEnd + bytes > this.#out.length) this.#out = grown(this.#out, (this.#outEnd + bytes) * 2, this.#outEnd)
+  }
+  #int16 (value: number): void {
+    this.#room(2)
+    this.#outEnd = this.#out.writeInt16BE(value, this.#outEnd)
+  }
+  #int32 (value: number): void {
+    this.#room(4)
+    this.#outEnd = this.#out.writeInt32BE(value, this.#outEnd)
+  }
+  #int64 (value: number): void {
+    this.#int32(Math.floor(value / 2 ** 32))
+    this.#int32(value | 0)
+  }
   #copy (bytes: Buffer, from: number, to: number): void {
     this.#room(to - from)
     this.#outEnd += bytes.copy(this.#out, this.#outEnd, from, to)

@@ -15,9 +15,18 @@ import { diskQuotas, RealDisk } from '../src/disk/disk.ts'
 import { defaultLogConfig, type FlushMode, Log, type LogMessage } from '../src/log/log.ts'
 import { SegmentReader } from '../src/log/segment-reader.ts'
 import { buildBatch } from '../src/record/records.ts'
-import { BatchFault, lastOffsetDeltaOf, maxTimestampOf, nextOffsetOf, validateBatch, batchBytesOf } from '../src/record/record-batch.ts'
+import {
+  BatchFault,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  validateBatch,
+  batchBytesOf
+} from '../src/record/record-batch.ts'
 
-const { values: flags } = parseArgs({ options: { smoke: { type: 'boolean', default: false }, directory: { type: 'string' }, only: { type: 'string' } } })
+const { values: flags } = parseArgs({
+  options: { smoke: { type: 'boolean', default: false }, directory: { type: 'string' }, only: { type: 'string' } }
+})
 const root = fs.mkdtempSync(join(flags.directory ?? os.tmpdir(), 'ringmq-bench-log-'))
 
 /** The loop that an actor system would be, without its mailboxes. */
@@ -46,7 +55,9 @@ class Loop implements EffectSink {
 
   async posted (): Promise<void> {
     if (this.#inbox.length > 0) return
-    await new Promise<void>(resolve => { this.#wake = resolve })
+    await new Promise<void>(resolve => {
+      this.#wake = resolve
+    })
     this.#wake = undefined
   }
 }
@@ -79,7 +90,13 @@ function cpuSince (before: NodeJS.CpuUsage): { userUs: number, systemUs: number 
   return { userUs: used.user, systemUs: used.system }
 }
 
-function report (name: string, one: Case, units: { batches: number, bytes: number, ms: number }, cpu: { userUs: number, systemUs: number }, checksum: number): void {
+function report (
+  name: string,
+  one: Case,
+  units: { batches: number, bytes: number, ms: number },
+  cpu: { userUs: number, systemUs: number },
+  checksum: number
+): void {
   console.log(JSON.stringify({
     bench: name,
     flush: one.flush,
@@ -103,14 +120,22 @@ async function run (one: Case): Promise<void> {
   const directory = join(root, `${one.flush}-${one.recordBytes}-${one.recordsPerBatch}-${one.batchesPerTurn}`)
   const disk = new RealDisk(diskQuotas(Number(process.env.UV_THREADPOOL_SIZE ?? 4), 1))
   const opened = await Log.open({
-    directory, disk, pool: new BlockPool(16 * mib), clock: systemClock, config: { ...defaultLogConfig, flush: one.flush }, bootId: 'bench'
+    directory,
+    disk,
+    pool: new BlockPool(16 * mib),
+    clock: systemClock,
+    config: { ...defaultLogConfig, flush: one.flush },
+    bootId: 'bench'
   })
   if (opened.state !== 'ready') throw new Error('a new log is sound')
   const { log } = opened
   const loop = new Loop()
   loop.log = log
   const batch = buildBatch({
-    records: Array.from({ length: one.recordsPerBatch }, (_, i) => ({ value: Buffer.alloc(one.recordBytes, 97 + i % 26) })), timestamp: 1_700_000_000_000
+    records: Array.from({ length: one.recordsPerBatch }, (_, i) => ({
+      value: Buffer.alloc(one.recordBytes, 97 + i % 26)
+    })),
+    timestamp: 1_700_000_000_000
   })
   const turns = Math.max(1, Math.round(one.bytes * scale / batch.length / one.batchesPerTurn))
   const append = async (count: number): Promise<void> => {
@@ -133,7 +158,11 @@ async function run (one: Case): Promise<void> {
   let cpu = process.cpuUsage()
   let startMs = performance.now()
   await append(turns)
-  const units = { batches: turns * one.batchesPerTurn, bytes: turns * one.batchesPerTurn * batch.length, ms: performance.now() - startMs }
+  const units = {
+    batches: turns * one.batchesPerTurn,
+    bytes: turns * one.batchesPerTurn * batch.length,
+    ms: performance.now() - startMs
+  }
   report('append', one, units, cpuSince(cpu), log.logEndOffset)
 
   const reader = new SegmentReader({ disk })

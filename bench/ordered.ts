@@ -12,7 +12,9 @@ import type { ProducerCost, ProducerLoad } from './loads/own-producer.ts'
 import { runProgram } from './process-stats.ts'
 import { dataFolder, startRingmq } from './subjects.ts'
 
-interface Way extends Pick<ProducerLoad, 'by' | 'hasIds'> { readonly dedup?: string }
+interface Way extends Pick<ProducerLoad, 'by' | 'hasIds'> {
+  readonly dedup?: string
+}
 
 interface Row {
   readonly batch: number
@@ -28,7 +30,11 @@ const rows: Readonly<Record<string, Row>> = {
   deduplication: {
     batch: 100,
     messages: 200_000,
-    ways: { off: { by: 'key', hasIds: true }, id: { by: 'key', hasIds: true, dedup: 'id' }, content: { by: 'key', hasIds: true, dedup: 'content' } }
+    ways: {
+      off: { by: 'key', hasIds: true },
+      id: { by: 'key', hasIds: true, dedup: 'id' },
+      content: { by: 'key', hasIds: true, dedup: 'content' }
+    }
   }
 }
 const options = benchOptions()
@@ -40,7 +46,11 @@ const probe = join(import.meta.dirname, 'loads', 'memory-probe.cjs')
 const restMs = options.smoke ? 10 : 10_000
 
 async function runLoad<Cost> (name: string, load: ProducerLoad | GroupsLoad): Promise<Cost> {
-  const { stdout } = await runProgram(process.execPath, ['--expose-gc', join(import.meta.dirname, 'loads', `${name}.ts`), JSON.stringify(load)], { withinMs })
+  const { stdout } = await runProgram(process.execPath, [
+    '--expose-gc',
+    join(import.meta.dirname, 'loads', `${name}.ts`),
+    JSON.stringify(load)
+  ], { withinMs })
   return JSON.parse(stdout) as Cost
 }
 
@@ -56,23 +66,45 @@ try {
     for (let round = 0; round < options.rounds; round++) {
       const lines: Result[] = []
       for (const [way, { dedup, ...load }] of Object.entries(ways)) {
-        lines.push(await results.measure(name, { way, batch, valueBytes, messages }, async () => {
-          const topic = `${name}-${way.replace(' ', '-')}-${round}`
-          await client.createTopic(topic, partitions, dedup === undefined ? {} : { 'ringmq.dedup': dedup })
-          if (!options.smoke) settleDisk()
-          const { seconds, client: own, broker, sent } = await runLoad<ProducerCost>('own-producer', { ...load, port, brokerPid: server.pid, topic, messages, batch, valueBytes })
-          const stored = (await client.offsets(topic, partitions, -1)).reduce((sum, end) => sum + end, 0)
-          if (stored !== sent) throw new Error(`${topic} has ${stored} of ${sent} messages`)
-          return { messages, bytes: messages * valueBytes, seconds, cpu: { user: own.user + broker.user, system: own.system + broker.system }, checksum: new Checksum().add(stored).toString() }
-        }, round))
+        lines.push(
+          await results.measure(name, { way, batch, valueBytes, messages }, async () => {
+            const topic = `${name}-${way.replace(' ', '-')}-${round}`
+            await client.createTopic(topic, partitions, dedup === undefined ? {} : { 'ringmq.dedup': dedup })
+            if (!options.smoke) settleDisk()
+            const { seconds, client: own, broker, sent } = await runLoad<ProducerCost>('own-producer', {
+              ...load,
+              port,
+              brokerPid: server.pid,
+              topic,
+              messages,
+              batch,
+              valueBytes
+            })
+            const stored = (await client.offsets(topic, partitions, -1)).reduce((sum, end) => sum + end, 0)
+            if (stored !== sent) throw new Error(`${topic} has ${stored} of ${sent} messages`)
+            return {
+              messages,
+              bytes: messages * valueBytes,
+              seconds,
+              cpu: { user: own.user + broker.user, system: own.system + broker.system },
+              checksum: new Checksum().add(stored).toString()
+            }
+          }, round)
+        )
       }
       rounds.push(lines)
     }
     for (const [i, way] of Object.keys(ways).entries()) {
       const cost = (round: readonly Result[], i: number): number => total(round[i]!.cpuPerMillion)!
       const ratios = rounds.map(round => cost(round, 0) / cost(round, i))
-      const compared = i === 0 ? '1' : `${figure(median(ratios))} (${figure(Math.min(...ratios))}–${figure(Math.max(...ratios))})`
-      table.push(`| ${name}: ${way} | ${figure(median(rounds.map(round => cost(round, i))))} | ${figure(median(rounds.map(round => round[i]!.messagesPerSecond)))} | ${compared} |`)
+      const compared = i === 0
+        ? '1'
+        : `${figure(median(ratios))} (${figure(Math.min(...ratios))}–${figure(Math.max(...ratios))})`
+      table.push(
+        `| ${name}: ${way} | ${figure(median(rounds.map(round => cost(round, i))))} | ${
+          figure(median(rounds.map(round => round[i]!.messagesPerSecond)))
+        } | ${compared} |`
+      )
     }
   }
   client.close()
@@ -84,12 +116,22 @@ if (table.length > 2) console.log(table.join('\n'))
 /** @returns also the bytes of ArrayBuffers in all threads of a broker that has started anew with what such a load left */
 async function afterRestart (load: Omit<GroupsLoad, 'port'>): Promise<GroupsCost & { readonly brokerBytes: number }> {
   const first = await startRingmq({ flush: 'os', threads: 1 })
-  const cost = await runLoad<GroupsCost>('ordered-groups', { ...load, port: first.port }).finally(async () => await first.stop())
+  const cost = await runLoad<GroupsCost>('ordered-groups', { ...load, port: first.port }).finally(async () =>
+    await first.stop()
+  )
   const folder = dataFolder('memory')
   mkdirSync(folder, { recursive: true })
-  const second = await startRingmq({ flush: 'os', threads: 1, keepData: true, env: { MEMORY_PROBE: folder, NODE_OPTIONS: `-r ${probe}` } })
+  const second = await startRingmq({
+    flush: 'os',
+    threads: 1,
+    keepData: true,
+    env: { MEMORY_PROBE: folder, NODE_OPTIONS: `-r ${probe}` }
+  })
   await sleep(restMs)
-  const brokerBytes = readdirSync(folder).reduce((sum, thread) => sum + Number(readFileSync(join(folder, thread), 'latin1')), 0)
+  const brokerBytes = readdirSync(folder).reduce(
+    (sum, thread) => sum + Number(readFileSync(join(folder, thread), 'latin1')),
+    0
+  )
   await second.stop()
   return { ...cost, brokerBytes }
 }
@@ -103,6 +145,12 @@ if (wants(options.rows, 'groups')) {
     costs.push({ routeUs, client: topicBytes / 1024, broker: (brokerBytes - without.brokerBytes) / topics / 1024 })
   }
   const of = (name: keyof typeof costs[number]): string => figure(median(costs.map(cost => cost[name])))
-  console.log(`${groups} message groups in each of ${topics} topics: ${of('routeUs')} µs of CPU time to find the partition of one; KiB of ArrayBuffers a topic: ${of('client')} in the client, ${of('broker')} in the broker`)
+  console.log(
+    `${groups} message groups in each of ${topics} topics: ${
+      of('routeUs')
+    } µs of CPU time to find the partition of one; KiB of ArrayBuffers a topic: ${of('client')} in the client, ${
+      of('broker')
+    } in the broker`
+  )
 }
 process.exit(0)

@@ -29,7 +29,10 @@ export function cpuOfProcess (pid: number): Cpu {
 
 /** Seconds for which the living threads of a process ran, user and system time together, as the scheduler counts them: in nanoseconds. */
 export function ranSeconds (pid: number): number {
-  return readdirSync(`/proc/${pid}/task`).reduce((sum, tid) => sum + Number(readFileSync(`/proc/${pid}/task/${tid}/schedstat`, 'latin1').split(' ')[0]) / 1e9, 0)
+  return readdirSync(`/proc/${pid}/task`).reduce(
+    (sum, tid) => sum + Number(readFileSync(`/proc/${pid}/task/${tid}/schedstat`, 'latin1').split(' ')[0]) / 1e9,
+    0
+  )
 }
 
 /** CPU of each living thread by name, threads of one name added up: tells the event loops from the pool's threads. */
@@ -59,7 +62,8 @@ export interface Memory {
 
 export function memoryOfProcess (pid: number): Memory {
   const status = readFileSync(`/proc/${pid}/status`, 'latin1')
-  const bytes = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0) * 1024
+  const bytes = (name: string): number =>
+    Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0) * 1024
   return { rssBytes: bytes('VmRSS'), peakRssBytes: bytes('VmHWM') }
 }
 
@@ -87,7 +91,9 @@ function hookSignals (): void {
       process.exit(code)
     })
   }
-  process.once('exit', () => { for (const child of living) child.kill('SIGKILL') })
+  process.once('exit', () => {
+    for (const child of living) child.kill('SIGKILL')
+  })
 }
 
 /** Registers a child that must not outlive this process. */
@@ -129,17 +135,28 @@ export class Server {
     closeSync(log)
     const failures: Error[] = []
     child.once('error', error => failures.push(error))
-    while (performance.now() - started < withinMs && failures.length === 0 && child.exitCode === null && child.signalCode === null) {
+    while (
+      performance.now() - started < withinMs && failures.length === 0 && child.exitCode === null &&
+      child.signalCode === null
+    ) {
       if (await answers().catch(() => false)) return new Server(command.name, child, performance.now() - started)
       await sleep(2)
     }
     child.kill('SIGKILL')
     const tail = readFileSync(command.logFile, 'utf8').slice(-2000)
-    throw new Error(`${command.name} did not answer within ${withinMs} ms (exit ${child.exitCode ?? child.signalCode}): ${failures[0]?.message ?? tail}`)
+    throw new Error(
+      `${command.name} did not answer within ${withinMs} ms (exit ${child.exitCode ?? child.signalCode}): ${
+        failures[0]?.message ?? tail
+      }`
+    )
   }
 
-  get cpu (): Cpu { return cpuOfProcess(this.pid) }
-  get memory (): Memory { return memoryOfProcess(this.pid) }
+  get cpu (): Cpu {
+    return cpuOfProcess(this.pid)
+  }
+  get memory (): Memory {
+    return memoryOfProcess(this.pid)
+  }
 
   /** Asks it to end, kills it after `withinMs`, and returns once it is gone. */
   async stop (signal: NodeJS.Signals = 'SIGTERM', withinMs = 15_000): Promise<void> {
@@ -160,17 +177,31 @@ export interface Finished {
 }
 
 /** Runs a program to its end with bounded time and returns what it printed. @throws when it does not end with code 0 in time */
-export async function runProgram (command: string, args: readonly string[], options: { withinMs: number, env?: Record<string, string>, cwd?: string, input?: string | Uint8Array }): Promise<Finished> {
+export async function runProgram (
+  command: string,
+  args: readonly string[],
+  options: { withinMs: number, env?: Record<string, string>, cwd?: string, input?: string | Uint8Array }
+): Promise<Finished> {
   const started = performance.now()
-  const child = adopt(spawn(command, args, { stdio: 'pipe', cwd: options.cwd, env: { ...process.env, ...options.env } }))
+  const child = adopt(
+    spawn(command, args, { stdio: 'pipe', cwd: options.cwd, env: { ...process.env, ...options.env } })
+  )
   let stdout = ''
   let stderr = ''
-  child.stdout!.setEncoding('utf8').on('data', (text: string) => { stdout += text })
-  child.stderr!.setEncoding('utf8').on('data', (text: string) => { stderr += text })
+  child.stdout!.setEncoding('utf8').on('data', (text: string) => {
+    stdout += text
+  })
+  child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+    stderr += text
+  })
   child.stdin!.on('error', () => {}).end(options.input)
   const timer = setTimeout(() => child.kill('SIGKILL'), options.withinMs)
   const [code, signal] = await once(child, 'close') as [number | null, string | null]
   clearTimeout(timer)
-  if (code !== 0) throw new Error(`${command} ${args.join(' ').slice(0, 300)} ended with ${code ?? signal}: ${(stderr + stdout).slice(-2000)}`)
+  if (code !== 0) {
+    throw new Error(
+      `${command} ${args.join(' ').slice(0, 300)} ended with ${code ?? signal}: ${(stderr + stdout).slice(-2000)}`
+    )
+  }
   return { stdout, stderr, code, seconds: (performance.now() - started) / 1000 }
 }

@@ -4,7 +4,15 @@
  */
 import type { AnyApi, RequestToWrite, ResponseOf } from '../src/protocol/api.ts'
 import { apis } from '../src/protocol/apis.ts'
-import { frameBytes, lengthBytes, readRequest, readRequestHeader, readResponse, writeRequest, writeResponse } from '../src/protocol/frame.ts'
+import {
+  frameBytes,
+  lengthBytes,
+  readRequest,
+  readRequestHeader,
+  readResponse,
+  writeRequest,
+  writeResponse
+} from '../src/protocol/frame.ts'
 import { Reader } from '../src/protocol/reader.ts'
 import { Writer } from '../src/protocol/writer.ts'
 import { benchOptions, Checksum, figure, type Measurement, median, Results, total } from './harness.ts'
@@ -26,17 +34,41 @@ const produce = (version: number): Row<typeof apis.produce> => ({
   api: apis.produce,
   version,
   request: { acks: -1, timeoutMs: 30_000, topics: [{ name, topicId, partitions: [{ index: 0, records }] }] },
-  response: i => ({ topics: [{ name, topicId, partitions: [{ index: 0, errorCode: 0, baseOffset: i, logStartOffset: 0 }] }] })
+  response: i => ({
+    topics: [{ name, topicId, partitions: [{ index: 0, errorCode: 0, baseOffset: i, logStartOffset: 0 }] }]
+  })
 })
 
 const fetch = (version: number): Row<typeof apis.fetch> => ({
   api: apis.fetch,
   version,
-  request: { maxWaitMs: 500, minBytes: 1, topics: [{ name, topicId, partitions: [{ index: 0, fetchOffset: 123_456, partitionMaxBytes: 1 << 20 }] }] },
-  response: i => ({ topics: [{ name, topicId, partitions: [{ index: 0, errorCode: 0, highWatermark: i, lastStableOffset: i, logStartOffset: 0, abortedTransactions: null, records }] }] })
+  request: {
+    maxWaitMs: 500,
+    minBytes: 1,
+    topics: [{ name, topicId, partitions: [{ index: 0, fetchOffset: 123_456, partitionMaxBytes: 1 << 20 }] }]
+  },
+  response: i => ({
+    topics: [{
+      name,
+      topicId,
+      partitions: [{
+        index: 0,
+        errorCode: 0,
+        highWatermark: i,
+        lastStableOffset: i,
+        logStartOffset: 0,
+        abortedTransactions: null,
+        records
+      }]
+    }]
+  })
 })
 
-function part<A extends AnyApi> ({ api, version, request, response }: Row<A>, name: string, rounds: number): () => number {
+function part<A extends AnyApi> (
+  { api, version, request, response }: Row<A>,
+  name: string,
+  rounds: number
+): () => number {
   const writer = new Writer()
   const reader = new Reader()
   const joined = (): Uint8Array => Buffer.concat(writer.finish())
@@ -63,7 +95,8 @@ function part<A extends AnyApi> ({ api, version, request, response }: Row<A>, na
       if (i % 16 === 0) writer.finish()
       return bytes
     },
-    'read response': () => readResponse(reader.reset(responseFrame, lengthBytes, responseFrame.length), api, version).correlationId
+    'read response': () =>
+      readResponse(reader.reset(responseFrame, lengthBytes, responseFrame.length), api, version).correlationId
   }
   const run = once[name]!
   return () => {
@@ -76,7 +109,12 @@ function part<A extends AnyApi> ({ api, version, request, response }: Row<A>, na
 const options = benchOptions()
 const results = new Results('protocol', options)
 const perRun = options.smoke ? 100 : 500_000
-for (const [name, row] of Object.entries({ 'produce 7': produce(7), 'produce 13': produce(13), 'fetch 11': fetch(11), 'fetch 18': fetch(18) })) {
+for (const [name, row] of Object.entries({
+  'produce 7': produce(7),
+  'produce 13': produce(13),
+  'fetch 11': fetch(11),
+  'fetch 18': fetch(18)
+})) {
   for (const direction of ['read request', 'write response', 'write request', 'read response']) {
     const label = `${name} ${direction}`
     if (options.rows.length > 0 && !options.rows.some(wanted => label.startsWith(wanted))) continue
@@ -89,7 +127,13 @@ for (const [name, row] of Object.entries({ 'produce 7': produce(7), 'produce 13'
         const startCpu = process.cpuUsage()
         const checksum = new Checksum().add(run()).toString()
         const { user, system } = process.cpuUsage(startCpu)
-        return { messages: perRun, bytes: 0, seconds: Number(process.hrtime.bigint() - start) / 1e9, cpu: { user: user / 1e6, system: system / 1e6 }, checksum }
+        return {
+          messages: perRun,
+          bytes: 0,
+          seconds: Number(process.hrtime.bigint() - start) / 1e9,
+          cpu: { user: user / 1e6, system: system / 1e6 },
+          checksum
+        }
       }, round)
       cpuSeconds.push(total(result.cpu)!)
     }

@@ -6,7 +6,13 @@ import { Client } from './loads/client.ts'
 import { runAppends } from './loads/append.ts'
 import { runFetches } from './loads/fetch.ts'
 import { runBullmqJobs } from './loads/bullmq-jobs.ts'
-import { countIggyMessages, createIggyTopic, deleteIggyTopic, IggyAppend, sendMessagesRequest } from './loads/iggy-append.ts'
+import {
+  countIggyMessages,
+  createIggyTopic,
+  deleteIggyTopic,
+  IggyAppend,
+  sendMessagesRequest
+} from './loads/iggy-append.ts'
 import { type JobLoad, runJobs } from './loads/jobs.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from './loads/kafka-append.ts'
 import { KafkaCommit } from './loads/kafka-commit.ts'
@@ -97,9 +103,18 @@ export interface LatencyOptions extends Target {
   readonly messages: number
 }
 
-export interface JobOptions extends JobLoad { readonly load: 'jobs' | 'bullmq-jobs' }
+export interface JobOptions extends JobLoad {
+  readonly load: 'jobs' | 'bullmq-jobs'
+}
 
-export type LoadOptions = AppendOptions | CommitOptions | TransactionOptions | TransactionLatencyOptions | FetchOptions | LatencyOptions | JobOptions
+export type LoadOptions =
+  AppendOptions |
+  CommitOptions |
+  TransactionOptions |
+  TransactionLatencyOptions |
+  FetchOptions |
+  LatencyOptions |
+  JobOptions
 
 export interface LoadOutcome extends Measurement {
   /** Share of the time that the loader was busy: near 1, it was the bottleneck. */
@@ -110,7 +125,11 @@ export interface LoadOutcome extends Measurement {
 
 /** Runs a load in its own process. @throws when an answer was wrong, or after `withinMs` (default 10 minutes) */
 export async function runLoad (options: LoadOptions, withinMs = 600_000): Promise<LoadOutcome> {
-  const { stdout } = await runProgram(process.execPath, ['--no-concurrent-sparkplug', import.meta.filename, JSON.stringify(options)], { withinMs })
+  const { stdout } = await runProgram(process.execPath, [
+    '--no-concurrent-sparkplug',
+    import.meta.filename,
+    JSON.stringify(options)
+  ], { withinMs })
   return JSON.parse(stdout.trim().split('\n').at(-1)!) as LoadOutcome
 }
 
@@ -136,9 +155,20 @@ async function produce (options: AppendOptions): Promise<LoadOutcome> {
   const { partitions = 1, recordsPerBatch = 1, connections, inFlight, topic } = options
   const client = await Client.connect(options.port)
   await client.createTopic(topic, partitions, options.topicSettings)
-  const ledger = new OffsetLedger(await client.offsets(topic, partitions, -1), options.warmupRequests + options.requests, recordsPerBatch)
-  const batch = recordBatch({ count: recordsPerBatch, valueBytes: options.valueBytes, timestamp: Date.now(), random: randomNumbers() })
-  const protocols = sharesOf(await client.leaderPorts(topic), connections).map(share => new KafkaAppend(ledger, topic, share, batch, inFlight))
+  const ledger = new OffsetLedger(
+    await client.offsets(topic, partitions, -1),
+    options.warmupRequests + options.requests,
+    recordsPerBatch
+  )
+  const batch = recordBatch({
+    count: recordsPerBatch,
+    valueBytes: options.valueBytes,
+    timestamp: Date.now(),
+    random: randomNumbers()
+  })
+  const protocols = sharesOf(await client.leaderPorts(topic), connections).map(share =>
+    new KafkaAppend(ledger, topic, share, batch, inFlight)
+  )
   const outcome = await runAppends({ ...options, secondsMax: options.secondsMax ?? 120 }, protocols)
   const untold = options.endsInLastBatch === true ? recordsPerBatch - 1 : 0
   const records = ledger.verify((await client.offsets(topic, partitions, -1)).map(end => end + untold))
@@ -146,33 +176,66 @@ async function produce (options: AppendOptions): Promise<LoadOutcome> {
   client.close()
   const messages = outcome.requests * recordsPerBatch
   const refused = protocols.reduce((sum, protocol) => sum + protocol.refused, 0)
-  return { ...outcome, messages, bytes: messages * options.valueBytes, checksum: new Checksum().add(records + refused * recordsPerBatch).add(partitions).toString() }
+  return {
+    ...outcome,
+    messages,
+    bytes: messages * options.valueBytes,
+    checksum: new Checksum().add(records + refused * recordsPerBatch).add(partitions).toString()
+  }
 }
 
 async function redisAppend (options: AppendOptions): Promise<LoadOutcome> {
   await redisCall(options.port, 'DEL', options.topic)
   const value = randomValue(options.valueBytes)
-  const protocols = Array.from({ length: options.connections }, () => new RedisAppend(options.topic, value, options.inFlight))
+  const protocols = Array.from(
+    { length: options.connections },
+    () => new RedisAppend(options.topic, value, options.inFlight)
+  )
   const outcome = await runAppends({ ...options, secondsMax: options.secondsMax ?? 120 }, protocols)
   const length = Number((await redisCall(options.port, 'XLEN', options.topic)).slice(1))
   // A load that was cut short by its time has done all of its warm-up, or it has done nothing.
-  if (length < outcome.requests) throw new Error(`the stream holds ${length} entries, ${outcome.requests} were acknowledged`)
+  if (length < outcome.requests) {
+    throw new Error(`the stream holds ${length} entries, ${outcome.requests} were acknowledged`)
+  }
   if (options.keepTopic !== true) await redisCall(options.port, 'DEL', options.topic)
-  return { ...outcome, messages: outcome.requests, bytes: outcome.requests * options.valueBytes, checksum: new Checksum().add(length).toString() }
+  return {
+    ...outcome,
+    messages: outcome.requests,
+    bytes: outcome.requests * options.valueBytes,
+    checksum: new Checksum().add(length).toString()
+  }
 }
 
 async function natsAppend (options: AppendOptions): Promise<LoadOutcome> {
   const { port, topic } = options
-  const call = async (verb: string, body: unknown): Promise<{ error?: unknown, state?: { messages: number } }> => JSON.parse(await natsRequest(port, `$JS.API.STREAM.${verb}.${topic}`, body === undefined ? '' : JSON.stringify(body)))
-  const created = await call('CREATE', { name: topic, subjects: [topic], storage: 'file', num_replicas: options.replicas ?? 1 })
+  const call = async (verb: string, body: unknown): Promise<{ error?: unknown, state?: { messages: number } }> =>
+    JSON.parse(
+      await natsRequest(port, `$JS.API.STREAM.${verb}.${topic}`, body === undefined ? '' : JSON.stringify(body))
+    )
+  const created = await call('CREATE', {
+    name: topic,
+    subjects: [topic],
+    storage: 'file',
+    num_replicas: options.replicas ?? 1
+  })
   if (created.error !== undefined) throw new Error(`NATS: ${JSON.stringify(created.error)}`)
   const value = randomValue(options.valueBytes)
-  const protocols = Array.from({ length: options.connections }, (_, index) => new NatsAppend(topic, value, options.inFlight, index))
+  const protocols = Array.from(
+    { length: options.connections },
+    (_, index) => new NatsAppend(topic, value, options.inFlight, index)
+  )
   const outcome = await runAppends({ ...options, secondsMax: options.secondsMax ?? 120 }, protocols)
   const length = (await call('INFO', undefined)).state?.messages ?? 0
-  if (length < outcome.requests) throw new Error(`the stream holds ${length} messages, ${outcome.requests} were acknowledged`)
+  if (length < outcome.requests) {
+    throw new Error(`the stream holds ${length} messages, ${outcome.requests} were acknowledged`)
+  }
   await call('DELETE', undefined)
-  return { ...outcome, messages: outcome.requests, bytes: outcome.requests * options.valueBytes, checksum: new Checksum().add(length).toString() }
+  return {
+    ...outcome,
+    messages: outcome.requests,
+    bytes: outcome.requests * options.valueBytes,
+    checksum: new Checksum().add(length).toString()
+  }
 }
 
 async function iggyAppend (options: AppendOptions): Promise<LoadOutcome> {
@@ -186,7 +249,12 @@ async function iggyAppend (options: AppendOptions): Promise<LoadOutcome> {
   if (held !== acknowledged) throw new Error(`the topic holds ${held} messages, ${acknowledged} were acknowledged`)
   if (options.keepTopic !== true) await deleteIggyTopic(port, topic)
   const messages = outcome.requests * recordsPerBatch
-  return { ...outcome, messages, bytes: messages * options.valueBytes, checksum: new Checksum().add(held).add(1).toString() }
+  return {
+    ...outcome,
+    messages,
+    bytes: messages * options.valueBytes,
+    checksum: new Checksum().add(held).add(1).toString()
+  }
 }
 
 async function commit (options: CommitOptions): Promise<LoadOutcome> {
@@ -195,7 +263,9 @@ async function commit (options: CommitOptions): Promise<LoadOutcome> {
   await client.createTopic(topic, 1)
   const protocols = Array.from({ length: connections }, (_, index) => new KafkaCommit(`${topic}-${index}`, topic))
   await client.groupsReady(protocols.map(({ groupId }) => groupId), topic)
-  for (const [name, value] of Object.entries(offsetsTopicSettings)) await client.setTopic('__consumer_offsets', name, value)
+  for (const [name, value] of Object.entries(offsetsTopicSettings)) {
+    await client.setTopic('__consumer_offsets', name, value)
+  }
   const outcome = await runAppends({ ...options, inFlight: 1, secondsMax: options.secondsMax ?? 120 }, protocols)
   const checksum = new Checksum().add(connections)
   let committed = 0
@@ -212,17 +282,30 @@ async function transactions (options: TransactionOptions): Promise<LoadOutcome> 
   const before = await client.offsets(topic, partitions, -1)
   const batch = recordBatch({ count, valueBytes, timestamp: Date.now(), random: randomNumbers() })
   await prepareCoordinator(client, topic, coordinatorSettings)
-  const { transactions, ...outcome } = await runTransactions({ ...options, batch, secondsMax: options.secondsMax ?? 120 })
+  const { transactions, ...outcome } = await runTransactions({
+    ...options,
+    batch,
+    secondsMax: options.secondsMax ?? 120
+  })
   const after = await client.offsets(topic, partitions, -1)
   const written = after.reduce((sum, offset, index) => sum + offset - before[index]!, 0)
   const messages = transactions * partitions * count
   if (written < messages) throw new Error(`${written} offsets are written, ${messages} messages were committed`)
   if (options.keepTopic !== true) await client.deleteTopic(topic)
   client.close()
-  return { ...outcome, messages, bytes: messages * valueBytes, checksum: new Checksum().add(count).add(partitions).toString() }
+  return {
+    ...outcome,
+    messages,
+    bytes: messages * valueBytes,
+    checksum: new Checksum().add(count).add(partitions).toString()
+  }
 }
 
-async function prepareCoordinator (client: Client, transactionalId: string, settings: Readonly<Record<string, string>>): Promise<void> {
+async function prepareCoordinator (
+  client: Client,
+  transactionalId: string,
+  settings: Readonly<Record<string, string>>
+): Promise<void> {
   await client.transactionsReady(transactionalId)
   for (const [name, value] of Object.entries(settings)) await client.setTopic('__transaction_state', name, value)
 }
@@ -232,7 +315,10 @@ async function latencyOfTransactions (options: TransactionLatencyOptions): Promi
   const client = await Client.connect(options.port)
   await client.createTopic(topic, 1, options.topicSettings)
   await prepareCoordinator(client, topic, coordinatorSettings)
-  const outcome = await transactionLatency({ ...options, batch: recordBatch({ count, valueBytes, timestamp: Date.now(), random: randomNumbers() }) })
+  const outcome = await transactionLatency({
+    ...options,
+    batch: recordBatch({ count, valueBytes, timestamp: Date.now(), random: randomNumbers() })
+  })
   if (options.keepTopic !== true) await client.deleteTopic(topic)
   client.close()
   const messages = options.transactions * count
@@ -246,11 +332,26 @@ async function fetch (options: FetchOptions): Promise<LoadOutcome> {
   const held = (await client.offsets(topic, partitions, -1)).reduce((sum, offset) => sum + offset, 0)
   if (held === 0) {
     const requests = Math.ceil(options.messages / 15)
-    await produce({ ...options, load: 'produce', connections: 1, inFlight: 5, recordsPerBatch: 15, warmupRequests: 0, requests, keepTopic: true })
+    await produce({
+      ...options,
+      load: 'produce',
+      connections: 1,
+      inFlight: 5,
+      recordsPerBatch: 15,
+      warmupRequests: 0,
+      requests,
+      keepTopic: true
+    })
   }
   const startOffsets = await client.offsets(topic, partitions, -2)
   const endOffsets = await client.offsets(topic, partitions, -1)
-  const { messages, ...outcome } = await runFetches({ ...options, leaderPorts: await client.leaderPorts(topic), startOffsets, endOffsets, secondsMax: 300 })
+  const { messages, ...outcome } = await runFetches({
+    ...options,
+    leaderPorts: await client.leaderPorts(topic),
+    startOffsets,
+    endOffsets,
+    secondsMax: 300
+  })
   if (options.keepTopic !== true) await client.deleteTopic(topic)
   client.close()
   const checksum = new Checksum().add(messages)
@@ -275,18 +376,37 @@ async function latency (options: LatencyOptions): Promise<LoadOutcome> {
     outcome = await redisLatency(load)
     await redisCall(options.port, 'DEL', options.topic)
   }
-  return { ...outcome, bytes: outcome.messages * options.valueBytes, checksum: new Checksum().add(outcome.messages).toString() }
+  return {
+    ...outcome,
+    bytes: outcome.messages * options.valueBytes,
+    checksum: new Checksum().add(outcome.messages).toString()
+  }
 }
 
 async function jobs (options: JobOptions): Promise<LoadOutcome> {
-  const outcome = options.load === 'jobs' ? await runJobs(options) : { ...await runBullmqJobs(options), messages: options.jobs }
+  const outcome = options.load === 'jobs'
+    ? await runJobs(options)
+    : { ...await runBullmqJobs(options), messages: options.jobs }
   const { messages } = outcome
   return { ...outcome, bytes: messages * options.valueBytes, checksum: new Checksum().add(messages).toString() }
 }
 
 if (import.meta.main) {
   const options = JSON.parse(process.argv[2] ?? '{}') as LoadOptions
-  const runs = { produce, 'redis-append': redisAppend, 'nats-append': natsAppend, 'iggy-append': iggyAppend, commit, transactions, 'transaction-latency': latencyOfTransactions, fetch, latency, 'redis-latency': latency, jobs, 'bullmq-jobs': jobs }
+  const runs = {
+    produce,
+    'redis-append': redisAppend,
+    'nats-append': natsAppend,
+    'iggy-append': iggyAppend,
+    commit,
+    transactions,
+    'transaction-latency': latencyOfTransactions,
+    fetch,
+    latency,
+    'redis-latency': latency,
+    jobs,
+    'bullmq-jobs': jobs
+  }
   const run = runs[options.load] as ((options: LoadOptions) => Promise<LoadOutcome>) | undefined
   if (run === undefined) throw new Error(`load ${options.load} is none of ${Object.keys(runs).join(', ')}`)
   console.log(JSON.stringify(await run(options)))

@@ -4,7 +4,15 @@
  * A ring's sender and receiver spin for each other here, so this shows the ring alone, without doorbells.
  */
 import { once } from 'node:events'
-import { isMainThread, MessageChannel, parentPort, receiveMessageOnPort, Worker, workerData, type MessagePort } from 'node:worker_threads'
+import {
+  isMainThread,
+  MessageChannel,
+  parentPort,
+  receiveMessageOnPort,
+  Worker,
+  workerData,
+  type MessagePort
+} from 'node:worker_threads'
 import { RingBuffer } from 'ringbuf.js'
 import { createRing, RingReader, RingWriter } from '../src/runtime/ring.ts'
 import { benchOptions, printResults, Results, seed, summary, type Measurement, type Result } from './harness.ts'
@@ -18,13 +26,13 @@ const batch = 16
 
 interface Sender {
   /** Returns false when there is no room now. */
-  send (payload: Uint8Array): boolean
-  flush (): void
+  send(payload: Uint8Array): boolean
+  flush(): void
 }
 
 interface Receiver {
   /** Takes what is there, up to a batch. Returns how many messages that were. */
-  receive (take: (bytes: Uint8Array, offset: number, length: number) => void): number
+  receive(take: (bytes: Uint8Array, offset: number, length: number) => void): number
 }
 
 function ringSender (shared: SharedArrayBuffer): Sender {
@@ -37,7 +45,9 @@ function ringSender (shared: SharedArrayBuffer): Sender {
       ring.commit(1)
       return true
     },
-    flush: () => { ring.publish() }
+    flush: () => {
+      ring.publish()
+    }
   }
 }
 
@@ -95,8 +105,10 @@ function createShared (way: Way): SharedArrayBuffer {
   return way === 'ring' ? createRing(ringBytes) : RingBuffer.getStorageForCapacity(ringBytes, Uint8Array as never)
 }
 
-const senderOf = (way: Way, shared: SharedArrayBuffer): Sender => way === 'ring' ? ringSender(shared) : ringbufSender(shared)
-const receiverOf = (way: Way, shared: SharedArrayBuffer): Receiver => way === 'ring' ? ringReceiver(shared) : ringbufReceiver(shared)
+const senderOf = (way: Way, shared: SharedArrayBuffer): Sender =>
+  way === 'ring' ? ringSender(shared) : ringbufSender(shared)
+const receiverOf = (way: Way, shared: SharedArrayBuffer): Receiver =>
+  way === 'ring' ? ringReceiver(shared) : ringbufReceiver(shared)
 
 /** Folds each message's length, first and last byte, in order. */
 class Checksum {
@@ -104,7 +116,10 @@ class Checksum {
   count = 0
 
   readonly take = (bytes: Uint8Array, offset: number, length: number): void => {
-    this.#hash = Math.imul(this.#hash ^ length ^ (bytes[offset]! << 8) ^ (bytes[offset + length - 1]! << 16), 0x01000193)
+    this.#hash = Math.imul(
+      this.#hash ^ length ^ (bytes[offset]! << 8) ^ (bytes[offset + length - 1]! << 16),
+      0x01000193
+    )
     this.count++
   }
 
@@ -138,7 +153,11 @@ function relax (): void {
   if (++spins % 10_000 === 0) Atomics.wait(idle, 0, 0, 0.05)
 }
 
-interface Job { readonly way: Way, readonly shared: SharedArrayBuffer | undefined, readonly count: number }
+interface Job {
+  readonly way: Way
+  readonly shared: SharedArrayBuffer | undefined
+  readonly count: number
+}
 
 /** The receiving thread: one job after the other, each answered with its checksum. */
 function serve (port: MessagePort): void {
@@ -168,7 +187,9 @@ function oneThread (way: Way, size: number, count: number): string {
       stamp(payload, i)
       port1.postMessage(payload)
       if (i % batch !== batch - 1 && i !== count - 1) continue
-      for (let got; (got = receiveMessageOnPort(port2)) !== undefined;) checksum.take(got.message as Uint8Array, 0, size)
+      for (let got; (got = receiveMessageOnPort(port2)) !== undefined;) {
+        checksum.take(got.message as Uint8Array, 0, size)
+      }
     }
     port1.close()
     return String(checksum)
@@ -221,12 +242,22 @@ async function main (): Promise<void> {
   for (const size of options.smoke ? [32, 4096] : sizes) {
     for (const where of ['one-thread', 'two-threads']) {
       for (const way of ways) {
-        const count = options.smoke ? 1000 : Math.min(way === 'postMessage' ? 200_000 : 2_000_000, Math.ceil(2e9 / size))
-        const run = (count: number): Promise<string> | string => where === 'one-thread' ? oneThread(way, size, count) : toThread(worker, way, size, count)
+        const count = options.smoke
+          ? 1000
+          : Math.min(way === 'postMessage' ? 200_000 : 2_000_000, Math.ceil(2e9 / size))
+        const run = (count: number): Promise<string> | string =>
+          where === 'one-thread' ? oneThread(way, size, count) : toThread(worker, way, size, count)
         await run(Math.ceil(count / 10))
         const rounds: Result[] = []
         for (let round = 0; round < options.rounds; round++) {
-          rounds.push(await results.measure(where, { way, size, count, batch, ringBytes }, () => measure(count, size, () => run(count)), round))
+          rounds.push(
+            await results.measure(
+              where,
+              { way, size, count, batch, ringBytes },
+              () => measure(count, size, () => run(count)),
+              round
+            )
+          )
         }
         medians.push(summary(rounds))
       }

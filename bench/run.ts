@@ -10,12 +10,28 @@ import { benchOptions } from './harness.ts'
 import { adopt } from './process-stats.ts'
 
 const daily = ['ring', 'log', 'protocol', 'produce', 'fetch', 'latency']
-const others = ['jobs', 'waiting-jobs', 'jobs-library', 'sdk', 'ordered', 'startup', 'threads', 'addresses', 'scaling', 'slow-disk', 'timing-wheel']
+const others = [
+  'jobs',
+  'waiting-jobs',
+  'jobs-library',
+  'sdk',
+  'ordered',
+  'startup',
+  'threads',
+  'addresses',
+  'scaling',
+  'slow-disk',
+  'timing-wheel'
+]
 const minutesMax = 60
 
 const { names } = benchOptions()
 const flags = process.argv.slice(2).filter(argument => !names.includes(argument))
-for (const name of names) if (![...daily, ...others].includes(name)) throw new Error(`bench ${name} is none of ${[...daily, ...others].join(', ')}`)
+for (const name of names) {
+  if (![...daily, ...others].includes(name)) {
+    throw new Error(`bench ${name} is none of ${[...daily, ...others].join(', ')}`)
+  }
+}
 
 let failed = 0
 for (const name of names.length > 0 ? names : daily) {

@@ -4,7 +4,17 @@
  */
 import { join } from 'node:path'
 import { RingMQ } from '../src/index.ts'
-import { benchOptions, Checksum, printResults, type Result, Results, settleDisk, summary, values, wants } from './harness.ts'
+import {
+  benchOptions,
+  Checksum,
+  printResults,
+  type Result,
+  Results,
+  settleDisk,
+  summary,
+  values,
+  wants
+} from './harness.ts'
 import type { SdkCost, SdkLoad } from './loads/sdk-client.ts'
 import { runProgram } from './process-stats.ts'
 import { startRingmq } from './subjects.ts'
@@ -24,7 +34,9 @@ async function fill ({ port, topic, messages, valueBytes, batch }: Omit<SdkLoad,
   await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
   const value = Buffer.alloc(valueBytes, 'ringmq ')
   for (const [name, count] of [[topic, messages], [`${topic}-warm`, messages * 0.2]] as const) {
-    for (let left = count; left > 0; left -= batch) await client.producer().sendBatch(Array.from({ length: Math.min(batch, left) }, () => ({ topic: name, value })))
+    for (let left = count; left > 0; left -= batch) {
+      await client.producer().sendBatch(Array.from({ length: Math.min(batch, left) }, () => ({ topic: name, value })))
+    }
   }
 }
 
@@ -43,11 +55,13 @@ try {
       for (let round = 0; round < options.rounds; round++) {
         for (const client of sdkClients) {
           const topic = work === 'consume' ? `read-${valueBytes}` : `${client}-${valueBytes}-${round}`
-          lines.push(await results.measure(work, { client, valueBytes, batch, messages }, async () => {
-            if (!options.smoke) settleDisk()
-            const { seconds, user, system, bytes } = await costOf({ ...load, client, work, topic })
-            return { messages, bytes, seconds, cpu: { user, system }, checksum: new Checksum().add(bytes).toString() }
-          }, round))
+          lines.push(
+            await results.measure(work, { client, valueBytes, batch, messages }, async () => {
+              if (!options.smoke) settleDisk()
+              const { seconds, user, system, bytes } = await costOf({ ...load, client, work, topic })
+              return { messages, bytes, seconds, cpu: { user, system }, checksum: new Checksum().add(bytes).toString() }
+            }, round)
+          )
         }
       }
       for (const client of sdkClients) medians.push(summary(lines.filter(({ settings }) => settings.client === client)))

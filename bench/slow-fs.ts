@@ -17,18 +17,32 @@ let delayMs = 50
 const control = process.env.SLOW_FS_CONTROL
 /** One pipe for each operation that may be held at once; more than the pool has slots are never needed. */
 const pipesMax = 64
-const original = { open: fs.open, openSync: fs.openSync, close: fs.close, read: fs.read, write: fs.write, writev: fs.writev, fdatasync: fs.fdatasync, fsync: fs.fsync }
+const original = {
+  open: fs.open,
+  openSync: fs.openSync,
+  close: fs.close,
+  read: fs.read,
+  write: fs.write,
+  writev: fs.writev,
+  fdatasync: fs.fdatasync,
+  fsync: fs.fsync
+}
 const paths = new Map<number, string>()
 const idle: number[] = []
 let pipes = 0
 let slowFolder: string | undefined
 
 if (control !== undefined) {
-  const known = (fd: number, path: unknown): void => { paths.set(fd, String(path)) }
+  const known = (fd: number, path: unknown): void => {
+    paths.set(fd, String(path))
+  }
   const patched = fs as unknown as Record<string, unknown>
   patched.open = (path: string, ...rest: unknown[]) => {
     const done = rest.at(-1) as (error: Error | null, fd: number) => void
-    rest[rest.length - 1] = (error: Error | null, fd: number) => { if (error === null) known(fd, path); done(error, fd) }
+    rest[rest.length - 1] = (error: Error | null, fd: number) => {
+      if (error === null) known(fd, path)
+      done(error, fd)
+    }
     ;(original.open as (...all: unknown[]) => void)(path, ...rest)
   }
   patched.openSync = (path: string, ...rest: unknown[]) => {
@@ -42,7 +56,8 @@ if (control !== undefined) {
   }
   for (const name of ['write', 'writev', 'fdatasync', 'fsync'] as const) {
     const plain = original[name] as (...all: unknown[]) => void
-    patched[name] = (fd: number, ...rest: unknown[]) => isSlow(fd) ? holdSlot(() => plain(fd, ...rest)) : plain(fd, ...rest)
+    patched[name] = (fd: number, ...rest: unknown[]) =>
+      isSlow(fd) ? holdSlot(() => plain(fd, ...rest)) : plain(fd, ...rest)
   }
   syncBuiltinESMExports()
   setInterval(() => {

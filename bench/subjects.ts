@@ -16,13 +16,17 @@ export interface Subject {
   readonly port: number
   readonly server: Server
   /** @param signal  SIGTERM when left out */
-  stop (signal?: NodeJS.Signals): Promise<void>
+  stop(signal?: NodeJS.Signals): Promise<void>
 }
 
 /** Whether a server on `port` answers ApiVersions and Metadata. */
 export async function answersKafka (port: number): Promise<boolean> {
   const client = await Client.connect(port)
-  try { return await client.ready() } finally { client.close() }
+  try {
+    return await client.ready()
+  } finally {
+    client.close()
+  }
 }
 
 const dataRoot = join(peersRoot, 'data')
@@ -33,8 +37,12 @@ export function dataFolder (name: string): string {
   if (ownFolder === undefined) {
     const own = ownFolder = join(dataRoot, String(process.pid))
     mkdirSync(own, { recursive: true })
-    for (const pid of readdirSync(dataRoot)) if (!existsSync(`/proc/${pid}`)) rmSync(join(dataRoot, pid), { recursive: true, force: true })
-    process.once('exit', () => { rmSync(own, { recursive: true, force: true, maxRetries: 20 }) })
+    for (const pid of readdirSync(dataRoot)) {
+      if (!existsSync(`/proc/${pid}`)) rmSync(join(dataRoot, pid), { recursive: true, force: true })
+    }
+    process.once('exit', () => {
+      rmSync(own, { recursive: true, force: true, maxRetries: 20 })
+    })
   }
   return join(ownFolder, name)
 }
@@ -65,7 +73,17 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
   const server = await Server.start({
     name: 'ringmq',
     command: command!,
-    args: [...words, '--bind-port', String(port), '--data-dir', dataDir, '--log-flush', options.flush, ...options.threads === undefined ? [] : ['--threads', String(options.threads)], ...flags],
+    args: [
+      ...words,
+      '--bind-port',
+      String(port),
+      '--data-dir',
+      dataDir,
+      '--log-flush',
+      options.flush,
+      ...options.threads === undefined ? [] : ['--threads', String(options.threads)],
+      ...flags
+    ],
     cwd: root,
     ...options.env === undefined ? {} : { env: options.env },
     logFile: `${dataDir}.log`
@@ -74,14 +92,33 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
 }
 
 /** Starts the bare program of `limit.ts`. */
-export async function startLimit (options: { readonly flush: Flush, readonly pieceBytes?: number, readonly sync?: 'dsync' | 'fdatasync', readonly dataDir?: string }): Promise<Subject> {
+export async function startLimit (
+  options: {
+    readonly flush: Flush
+    readonly pieceBytes?: number
+    readonly sync?: 'dsync' | 'fdatasync'
+    readonly dataDir?: string
+  }
+): Promise<Subject> {
   const dataDir = options.dataDir ?? dataFolder(`limit-${options.flush}`)
   rmSync(dataDir, { recursive: true, force: true })
   const port = await freePort()
   const server = await Server.start({
     name: 'limit',
     command: process.execPath,
-    args: ['bench/limit.ts', '--port', String(port), '--data-dir', dataDir, '--log-flush', options.flush, '--sync', options.sync ?? 'dsync', '--piece-bytes', String(options.pieceBytes ?? 2 ** 20)],
+    args: [
+      'bench/limit.ts',
+      '--port',
+      String(port),
+      '--data-dir',
+      dataDir,
+      '--log-flush',
+      options.flush,
+      '--sync',
+      options.sync ?? 'dsync',
+      '--piece-bytes',
+      String(options.pieceBytes ?? 2 ** 20)
+    ],
     cwd: projectRoot,
     logFile: `${dataDir}.log`
   }, async () => await answersKafka(port))

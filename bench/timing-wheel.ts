@@ -22,7 +22,13 @@ function measured (run: (checksum: Checksum) => number): Measurement {
   const beginCpu = process.cpuUsage()
   const messages = run(checksum)
   const { user, system } = process.cpuUsage(beginCpu)
-  return { messages, bytes: 0, seconds: Number(process.hrtime.bigint() - begin) / 1e9, cpu: { user: user / 1e6, system: system / 1e6 }, checksum: checksum.toString() }
+  return {
+    messages,
+    bytes: 0,
+    seconds: Number(process.hrtime.bigint() - begin) / 1e9,
+    cpu: { user: user / 1e6, system: system / 1e6 },
+    checksum: checksum.toString()
+  }
 }
 
 /** Fills a wheel, cancels every other entry and lets time pass from one due time to the next. */
@@ -42,7 +48,9 @@ function steps (spanMs: number): Record<string, () => Measurement> {
       return count / 2
     }),
     'hand out': () => measured(checksum => {
-      const visit = (_owner: number, row: number): void => { checksum.add(row) }
+      const visit = (_owner: number, row: number): void => {
+        checksum.add(row)
+      }
       for (let now = start; wheel.count > 0; now = Math.max(now, wheel.nextDue)) wheel.advance(now, visit, turnMax)
       return count / 2
     })
@@ -59,5 +67,7 @@ for (const [span, spanMs] of Object.entries(spans)) {
       ;(nanoseconds[step] ??= []).push(total(cpuPerMillion)! * 1000)
     }
   }
-  for (const [step, all] of Object.entries(nanoseconds)) console.log(`${step.padEnd(8)} due within ${span.padEnd(8)} ${figure(median(all)).padStart(6)} ns`)
+  for (const [step, all] of Object.entries(nanoseconds)) {
+    console.log(`${step.padEnd(8)} due within ${span.padEnd(8)} ${figure(median(all)).padStart(6)} ns`)
+  }
 }

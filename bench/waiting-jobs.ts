@@ -28,11 +28,19 @@ async function ask (port: number, command: string, expected: string, times = 1):
   const bytes = Buffer.from(command)
   try {
     for (let left = times; left > 0; left -= underWay) {
-      for (const answer of await Promise.all(Array.from({ length: Math.min(left, underWay) }, async () => await connection.ask(bytes)))) {
-        if (!answer.toString('latin1', 0, expected.length).startsWith(expected)) throw new Error(answer.toString('latin1'))
+      for (
+        const answer of await Promise.all(
+          Array.from({ length: Math.min(left, underWay) }, async () => await connection.ask(bytes))
+        )
+      ) {
+        if (!answer.toString('latin1', 0, expected.length).startsWith(expected)) {
+          throw new Error(answer.toString('latin1'))
+        }
       }
     }
-  } finally { connection.close() }
+  } finally {
+    connection.close()
+  }
 }
 
 const results = new Results('waiting-jobs', options)
@@ -46,16 +54,28 @@ for (const [server, start] of Object.entries(starters)) {
     try {
       await sleep(restMs)
       const emptyBytes = first.server.memory.rssBytes
-      await Promise.all(Array.from({ length: connections }, async () => await ask(first.port, put, 'INSERTED', jobs / connections)))
+      await Promise.all(
+        Array.from({ length: connections }, async () => await ask(first.port, put, 'INSERTED', jobs / connections))
+      )
       await sleep(restMs)
       bytes = first.server.memory.rssBytes - emptyBytes
-    } finally { await first.stop() }
+    } finally {
+      await first.stop()
+    }
     const began = performance.now()
     const second = await start(true)
     try {
       await ask(second.port, 'reserve\r\n', 'RESERVED')
-      return { messages: jobs, bytes, seconds: (performance.now() - began) / 1000, peakRssBytes: second.server.memory.peakRssBytes, checksum: 'ready' }
-    } finally { await second.stop() }
+      return {
+        messages: jobs,
+        bytes,
+        seconds: (performance.now() - began) / 1000,
+        peakRssBytes: second.server.memory.peakRssBytes,
+        checksum: 'ready'
+      }
+    } finally {
+      await second.stop()
+    }
   })
   table.push(`| ${server} | ${figure(bytes / jobs)} | ${figure(seconds)} |`)
 }

@@ -31,7 +31,9 @@ export class Writer {
   bytes: Buffer<ArrayBuffer>
   end = 0
 
-  constructor (capacity = 1024) { this.bytes = Buffer.allocUnsafeSlow(capacity) }
+  constructor (capacity = 1024) {
+    this.bytes = Buffer.allocUnsafeSlow(capacity)
+  }
 
   #room (bytes: number): number {
     const at = this.end
@@ -44,9 +46,21 @@ export class Writer {
     return at
   }
 
-  int8 (value: number): this { const at = this.#room(1); this.bytes.writeInt8(value, at); return this }
-  int16 (value: number): this { const at = this.#room(2); this.bytes.writeInt16BE(value, at); return this }
-  int32 (value: number): this { const at = this.#room(4); this.bytes.writeInt32BE(value, at); return this }
+  int8 (value: number): this {
+    const at = this.#room(1)
+    this.bytes.writeInt8(value, at)
+    return this
+  }
+  int16 (value: number): this {
+    const at = this.#room(2)
+    this.bytes.writeInt16BE(value, at)
+    return this
+  }
+  int32 (value: number): this {
+    const at = this.#room(4)
+    this.bytes.writeInt32BE(value, at)
+    return this
+  }
 
   int64 (value: number): this {
     const at = this.#room(8)
@@ -55,8 +69,14 @@ export class Writer {
     return this
   }
 
-  raw (bytes: Uint8Array): this { const at = this.#room(bytes.length); this.bytes.set(bytes, at); return this }
-  data (bytes: Uint8Array): this { return this.int32(bytes.length).raw(bytes) }
+  raw (bytes: Uint8Array): this {
+    const at = this.#room(bytes.length)
+    this.bytes.set(bytes, at)
+    return this
+  }
+  data (bytes: Uint8Array): this {
+    return this.int32(bytes.length).raw(bytes)
+  }
 
   string (text: string | null): this {
     if (text === null) return this.int16(-1)
@@ -92,7 +112,9 @@ export class Writer {
   }
 
   /** The bytes so far; a view. */
-  view (): Buffer<ArrayBuffer> { return this.bytes.subarray(0, this.end) }
+  view (): Buffer<ArrayBuffer> {
+    return this.bytes.subarray(0, this.end)
+  }
 }
 
 /** Big-endian fields out of a buffer; throws a RangeError past its end. */
@@ -100,12 +122,29 @@ export class Reader {
   readonly bytes: Buffer
   at: number
 
-  constructor (bytes: Buffer, at = 0) { this.bytes = bytes; this.at = at }
+  constructor (bytes: Buffer, at = 0) {
+    this.bytes = bytes
+    this.at = at
+  }
 
-  int8 (): number { return this.bytes.readInt8(this.at++) }
-  int16 (): number { const value = this.bytes.readInt16BE(this.at); this.at += 2; return value }
-  int32 (): number { const value = this.bytes.readInt32BE(this.at); this.at += 4; return value }
-  int64 (): number { const value = this.bytes.readInt32BE(this.at) * 2 ** 32 + this.bytes.readUInt32BE(this.at + 4); this.at += 8; return value }
+  int8 (): number {
+    return this.bytes.readInt8(this.at++)
+  }
+  int16 (): number {
+    const value = this.bytes.readInt16BE(this.at)
+    this.at += 2
+    return value
+  }
+  int32 (): number {
+    const value = this.bytes.readInt32BE(this.at)
+    this.at += 4
+    return value
+  }
+  int64 (): number {
+    const value = this.bytes.readInt32BE(this.at) * 2 ** 32 + this.bytes.readUInt32BE(this.at + 4)
+    this.at += 8
+    return value
+  }
 
   string (): string | null {
     const length = this.int16()
@@ -116,7 +155,7 @@ export class Reader {
 
   uvarint (): number {
     let value = 0
-    for (let shift = 0; ; shift += 7) {
+    for (let shift = 0;; shift += 7) {
       const byte = this.bytes.readUInt8(this.at++)
       value |= (byte & 0x7f) << shift
       if (byte < 0x80) return value
@@ -146,7 +185,12 @@ export class Reader {
 }
 
 /** A whole request frame: its size, header version 1, then what `body` writes. */
-export function request (key: number, version: number, body: (writer: Writer) => void, correlation = 0): Buffer<ArrayBuffer> {
+export function request (
+  key: number,
+  version: number,
+  body: (writer: Writer) => void,
+  correlation = 0
+): Buffer<ArrayBuffer> {
   const writer = new Writer()
   writer.int32(0).int16(key).int16(version).int32(correlation).string('bench')
   body(writer)
@@ -159,12 +203,33 @@ export function request (key: number, version: number, body: (writer: Writer) =>
 export const correlationAt = 8
 
 /** Positions in a RecordBatch v2. */
-export const batchField = { length: 8, leaderEpoch: 12, magic: 16, crc: 17, attributes: 21, lastOffsetDelta: 23, producerId: 43, producerEpoch: 51, baseSequence: 53, count: 57, records: 61 } as const
+export const batchField = {
+  length: 8,
+  leaderEpoch: 12,
+  magic: 16,
+  crc: 17,
+  attributes: 21,
+  lastOffsetDelta: 23,
+  producerId: 43,
+  producerEpoch: 51,
+  baseSequence: 53,
+  count: 57,
+  records: 61
+} as const
 
 /** A RecordBatch of `count` records of `valueBytes` random bytes each, with a right CRC; random so that nothing can profit from repetition. */
-export function recordBatch ({ count, valueBytes, timestamp, random }: { count: number, valueBytes: number, timestamp: number, random: () => number }): Buffer<ArrayBuffer> {
+export function recordBatch (
+  { count, valueBytes, timestamp, random }: {
+    count: number
+    valueBytes: number
+    timestamp: number
+    random: () => number
+  }
+): Buffer<ArrayBuffer> {
   const writer = new Writer(batchField.records + count * (valueBytes + 16))
-  writer.int64(0).int32(0).int32(0).int8(2).int32(0).int16(0).int32(count - 1).int64(timestamp).int64(timestamp).int64(-1).int16(-1).int32(-1).int32(count)
+  writer.int64(0).int32(0).int32(0).int8(2).int32(0).int16(0).int32(count - 1).int64(timestamp).int64(timestamp).int64(
+    -1
+  ).int16(-1).int32(-1).int32(count)
   const value = Buffer.alloc(valueBytes)
   for (let index = 0; index < count; index++) {
     for (let at = 0; at + 4 <= valueBytes; at += 4) value.writeUInt32LE(random() >>> 0, at)
@@ -206,15 +271,26 @@ export interface FetchPart {
 }
 
 /** Fetch 4: at most `maxBytes` of each partition, answered when 1 byte is there or after `maxWaitMs`. */
-export function fetchRequest (topic: string, parts: readonly FetchPart[], maxBytes: number, maxWaitMs: number, isolation: 'uncommitted' | 'committed' = 'uncommitted'): Buffer<ArrayBuffer> {
+export function fetchRequest (
+  topic: string,
+  parts: readonly FetchPart[],
+  maxBytes: number,
+  maxWaitMs: number,
+  isolation: 'uncommitted' | 'committed' = 'uncommitted'
+): Buffer<ArrayBuffer> {
   return request(apiKey.fetch, 4, writer => {
-    writer.int32(-1).int32(maxWaitMs).int32(1).int32(0x7fffffff).int8(isolation === 'committed' ? 1 : 0).int32(1).string(topic)
+    writer.int32(-1).int32(maxWaitMs).int32(1).int32(0x7fffffff).int8(isolation === 'committed' ? 1 : 0).int32(1)
+      .string(topic)
       .list(parts, part => writer.int32(part.partition).int64(part.offset).int32(maxBytes))
   })
 }
 
 /** CreateTopics 2 of one topic with one replica and topic settings. */
-export function createTopicRequest (topic: string, partitions: number, settings: Readonly<Record<string, string>> = {}): Buffer<ArrayBuffer> {
+export function createTopicRequest (
+  topic: string,
+  partitions: number,
+  settings: Readonly<Record<string, string>> = {}
+): Buffer<ArrayBuffer> {
   return request(apiKey.createTopics, 2, writer => {
     writer.int32(1).string(topic).int32(partitions).int16(1).int32(0)
       .list(Object.entries(settings), ([name, value]) => writer.string(name).string(value))
@@ -236,7 +312,11 @@ export function metadataRequest (topics: readonly string[]): Buffer<ArrayBuffer>
 }
 
 /** ListOffsets 1: `timestamp` -1 asks for the end, -2 for the start. */
-export function listOffsetsRequest (topic: string, partitions: readonly number[], timestamp: number): Buffer<ArrayBuffer> {
+export function listOffsetsRequest (
+  topic: string,
+  partitions: readonly number[],
+  timestamp: number
+): Buffer<ArrayBuffer> {
   return request(apiKey.listOffsets, 1, writer => {
     writer.int32(-1).int32(1).string(topic).list(partitions, partition => writer.int32(partition).int64(timestamp))
   })
@@ -249,15 +329,24 @@ export interface CommittedPart {
 }
 
 /** OffsetCommit 7 of one partition, by a consumer that manages its partitions itself. */
-export function offsetCommitRequest (groupId: string, { topic, partition, offset }: CommittedPart): Buffer<ArrayBuffer> {
+export function offsetCommitRequest (
+  groupId: string,
+  { topic, partition, offset }: CommittedPart
+): Buffer<ArrayBuffer> {
   return request(apiKey.offsetCommit, 7, writer => {
-    writer.string(groupId).int32(-1).string('').string(null).int32(1).string(topic).int32(1).int32(partition).int64(offset).int32(-1).string('')
+    writer.string(groupId).int32(-1).string('').string(null).int32(1).string(topic).int32(1).int32(partition).int64(
+      offset
+    ).int32(-1).string('')
   })
 }
 
 /** OffsetFetch 5 of one partition. */
 export function offsetFetchRequest (groupId: string, topic: string, partition: number): Buffer<ArrayBuffer> {
-  return request(apiKey.offsetFetch, 5, writer => writer.string(groupId).int32(1).string(topic).int32(1).int32(partition))
+  return request(
+    apiKey.offsetFetch,
+    5,
+    writer => writer.string(groupId).int32(1).string(topic).int32(1).int32(partition)
+  )
 }
 
 /** FindCoordinator 1 of a group, or of a transactional id. */
@@ -267,5 +356,9 @@ export function findCoordinatorRequest (key: string, type: 'group' | 'transactio
 
 /** IncrementalAlterConfigs 0: sets one setting of a topic. */
 export function topicSettingRequest (topic: string, name: string, value: string): Buffer<ArrayBuffer> {
-  return request(apiKey.incrementalAlterConfigs, 0, writer => writer.int32(1).int8(2).string(topic).int32(1).string(name).int8(0).string(value).int8(0))
+  return request(
+    apiKey.incrementalAlterConfigs,
+    0,
+    writer => writer.int32(1).int8(2).string(topic).int32(1).string(name).int8(0).string(value).int8(0)
+  )
 }

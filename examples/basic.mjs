@@ -4,7 +4,11 @@ import { RingMQ } from 'ringmq'
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
 const producer = client.producer()
 
-const { topic, partition, offset } = await producer.send({ topic: 'greetings', value: 'hello', headers: { from: 'anna' } })
+const { topic, partition, offset } = await producer.send({
+  topic: 'greetings',
+  value: 'hello',
+  headers: { from: 'anna' }
+})
 console.log(`stored in ${topic}, partition ${partition}, offset ${offset}`)
 await producer.send({ topic: 'greetings', key: 'anna', value: 'how are you?' })
 

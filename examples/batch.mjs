@@ -15,6 +15,8 @@ try {
   console.log(`${sent.length} stored, the last one at offset ${sent.at(-1).offset}`)
 } catch (error) {
   if (!(error instanceof SendBatchError)) throw error
-  for (const [i, result] of error.results.entries()) if (result instanceof Error) console.error(readings[i].value, result.message)
+  for (const [i, result] of error.results.entries()) {
+    if (result instanceof Error) console.error(readings[i].value, result.message)
+  }
 }
 await client.close()

@@ -19,7 +19,9 @@ const sendMail = async ({ key, value }) => {
 
 // In a program of your own, each of these would be a process.
 const consumers = [1, 2].map(() => client.consumer({ group: 'mailers', topics: ['mails'] }))
-await Promise.all(consumers.map(consumer => consumer.forEach(sendMail, { concurrency: 10, orderBy: 'key', signal: done.signal })))
+await Promise.all(
+  consumers.map(consumer => consumer.forEach(sendMail, { concurrency: 10, orderBy: 'key', signal: done.signal }))
+)
 console.log(`anna: ${sent.anna.join(', ')}`)
 console.log(`ben: ${sent.ben.join(', ')}`)
 

@@ -5,7 +5,9 @@ const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:90
 const delayed = client.delayedProducer()
 
 const reminder = await delayed.produceDelayed({ topic: 'reminders', key: 'anna', value: 'call the dentist' }, '30m')
-const birthday = await delayed.produceDelayedAfter({ topic: 'reminders', key: 'anna', value: 'buy flowers' }, '20d', { ownId: 'flowers' })
+const birthday = await delayed.produceDelayedAfter({ topic: 'reminders', key: 'anna', value: 'buy flowers' }, '20d', {
+  ownId: 'flowers'
+})
 
 for await (const { id, state, due } of delayed.list({ topic: 'reminders' })) {
   console.log(id, state, due.toISOString())

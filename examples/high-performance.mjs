@@ -9,7 +9,10 @@ let next = 0
 // Each of them waits for its batch while the others go on.
 async function send () {
   while (next < count) {
-    const messages = Array.from({ length: Math.min(1000, count - next) }, () => ({ topic: 'clicks', value: `click ${next++}` }))
+    const messages = Array.from({ length: Math.min(1000, count - next) }, () => ({
+      topic: 'clicks',
+      value: `click ${next++}`
+    }))
     await producer.sendBatch(messages)
   }
 }

@@ -15,7 +15,9 @@ const parcels = new Task(warehouse, {
 })
 
 // Somebody has clicked twice: while the first job is there, the second one is not put.
-const [first, second] = await Promise.all([1, 2].map(() => shop.put('parcels', JSON.stringify({ order: 17, item: 'lamp' }), { uniqueId: 'order-17' })))
+const [first, second] = await Promise.all(
+  [1, 2].map(() => shop.put('parcels', JSON.stringify({ order: 17, item: 'lamp' }), { uniqueId: 'order-17' }))
+)
 console.log(first === second)
 await shop.put('parcels', JSON.stringify({ order: 18, item: 'book' }))
 parcels.start()

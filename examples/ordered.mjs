@@ -6,7 +6,10 @@ const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:90
 // All events of an order are one message group.
 const producer = client.orderedProducer()
 for (const event of ['created', 'paid', 'shipped']) {
-  await producer.sendOrderedMessages('order-events', [{ messageGroup: 'order-1', value: event }, { messageGroup: 'order-2', value: event }])
+  await producer.sendOrderedMessages('order-events', [
+    { messageGroup: 'order-1', value: event },
+    { messageGroup: 'order-2', value: event }
+  ])
 }
 
 const seen = { 'order-1': [], 'order-2': [] }

@@ -26,7 +26,7 @@ await client.admin().createTopic({ name: topic, config: { 'ringmq.dedup': 'id' }
 async function relay ({ fails = false } = {}) {
   const rows = database.prepare('SELECT id, value FROM outbox ORDER BY rowid').all()
   await client.producer().sendBatch(rows.map(({ id, value }) => ({ topic, value, headers: { 'ringmq-id': id } })))
-  if (!fails) for (const { id } of rows) database.prepare('DELETE FROM outbox WHERE id = ?').run(id)
+  if (!fails) { for (const { id } of rows) database.prepare('DELETE FROM outbox WHERE id = ?').run(id) }
 }
 
 storeOrder('a lamp')

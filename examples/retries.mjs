@@ -4,7 +4,9 @@ import { RingMQ } from 'ringmq'
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
 const shop = client.producer({ transactionalId: 'mail-shop' })
 await shop.transaction(tx => {
-  for (const name of ['anna', 'nobody', 'ben']) tx.send({ topic: 'mail-orders', key: name, value: `a lamp for ${name}` })
+  for (const name of ['anna', 'nobody', 'ben']) {
+    tx.send({ topic: 'mail-orders', key: name, value: `a lamp for ${name}` })
+  }
 })
 
 const consumer = client.retryingConsumer({

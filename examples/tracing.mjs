@@ -26,7 +26,9 @@ await client.consumer({ group: 'packers', topics: ['purchases'] }).forEach(async
 await client.close()
 
 const print = (parent, indent = '') => {
-  for (const span of exporter.getFinishedSpans().filter(({ parentSpanContext }) => parentSpanContext?.spanId === parent)) {
+  for (
+    const span of exporter.getFinishedSpans().filter(({ parentSpanContext }) => parentSpanContext?.spanId === parent)
+  ) {
     console.log(indent + span.name)
     print(span.spanContext().spanId, `${indent}  `)
   }

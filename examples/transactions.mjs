@@ -25,7 +25,10 @@ const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:90
 const producer = client.transactionProducer({ group: 'shop', topics: ['shop-orders'], listener })
 
 const send = async item => {
-  const { state, messageId } = await producer.sendTransactional({ topic: 'shop-orders', value: item }, { checkAfter: '1s' })
+  const { state, messageId } = await producer.sendTransactional(
+    { topic: 'shop-orders', value: item },
+    { checkAfter: '1s' }
+  )
   console.log(item, state)
   return messageId
 }

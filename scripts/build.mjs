@@ -8,5 +8,6 @@ const compiler = 'node_modules/typescript-native/bin/tsc'
 const needsNoBuild = !existsSync(compiler) && ['ci', 'install'].includes(process.env.npm_command ?? '')
 if (!needsNoBuild) {
   rmSync('dist', { recursive: true, force: true })
-  process.exitCode = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: 'inherit' }).status ?? 1
+  process.exitCode =
+    spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { stdio: 'inherit' }).status ?? 1
 }

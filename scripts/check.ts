@@ -1,10 +1,11 @@
-/** Everything that needs no running broker: types, lint, the tree's own rules, and the tables of the documentation. One line each. */
+/** Everything that needs no running broker: types, format, lint, the tree's own rules, and the tables of the documentation. One line each. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 
 const docsCheck = 'scripts/docs-check.ts'
 const steps: ReadonlyArray<[name: string, args: readonly string[]]> = [
   ['types', ['node_modules/typescript-native/bin/tsc', '-p', '.']],
+  ['format', ['node_modules/dprint/bin.cjs', 'check']],
   ['lint', ['node_modules/eslint/bin/eslint.js', '.', '--max-warnings', '0']],
   ['tidy', ['scripts/test.ts', 'test/tidy.test.ts']],
   ...(existsSync(docsCheck) ? [['docs', [docsCheck]] as [string, string[]]] : [])

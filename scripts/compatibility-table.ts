@@ -21,7 +21,9 @@ const abilities: Readonly<Record<string, RegExp>> = {
 }
 
 function clientTable (): string {
-  const rows = ofKafka.map(({ title, language, version, checks }) => [title, language, version, ...Object.values(abilities).map(pattern => result(checks, pattern))])
+  const rows = ofKafka.map((
+    { title, language, version, checks }
+  ) => [title, language, version, ...Object.values(abilities).map(pattern => result(checks, pattern))])
   return table(['client', 'language', 'version', ...Object.keys(abilities)], rows)
 }
 
@@ -34,7 +36,9 @@ function result (checks: Recorded['checks'], pattern = /^/): string {
 
 function apiTable (): string {
   const names = [...new Set(ofKafka.flatMap(({ requests }) => Object.keys(requests)))].sort()
-  const rows = names.map(name => [`[\`${name}\`](protocol.md#${name.toLowerCase()})`, ...ofKafka.map(({ requests }) => requests[name] ?? '')])
+  const rows = names.map(
+    name => [`[\`${name}\`](protocol.md#${name.toLowerCase()})`, ...ofKafka.map(({ requests }) => requests[name] ?? '')]
+  )
   return table(['API', ...ofKafka.map(({ title, version }) => `${title} ${version.split(' ')[0]}`)], rows)
 }
 

@@ -13,7 +13,9 @@ export function settingsTable (): string {
   const rows = settingNames.map(name => {
     const { key, fallback, allowed, meaning, unused }: Setting = settings[name]
     const note = unused === undefined ? '' : ` *Accepted, but ${withoutEffect(unused)}.*`
-    return `| \`${key}\` | ${fallback === '' ? '(empty)' : `\`${fallback}\``} | ${meaning}.${note} | ${allowed} | \`${settingFlag(name)}\` \`${settingVariable(name)}\` |`
+    return `| \`${key}\` | ${fallback === '' ? '(empty)' : `\`${fallback}\``} | ${meaning}.${note} | ${allowed} | \`${
+      settingFlag(name)
+    }\` \`${settingVariable(name)}\` |`
   })
   return ['| key | default | meaning | allowed | flag, variable |', '|---|---|---|---|---|', ...rows].join('\n')
 }
@@ -21,8 +23,14 @@ export function settingsTable (): string {
 export function topicSettingsTable (): string {
   const rows = topicSettings.map(setting => {
     const { name, fallback, doc, idle } = setting
-    const value = typeof fallback !== 'string' ? `as \`${settings[fallback.setting].key}\`` : fallback === '' ? '(empty)' : `\`${fallback}\``
-    return `| \`${name}\` | ${value} | ${doc}${idle === true ? ' *Accepted, but has no effect.*' : ''} | ${allowedValues(setting)} |`
+    const value = typeof fallback !== 'string'
+      ? `as \`${settings[fallback.setting].key}\``
+      : fallback === ''
+      ? '(empty)'
+      : `\`${fallback}\``
+    return `| \`${name}\` | ${value} | ${doc}${idle === true ? ' *Accepted, but has no effect.*' : ''} | ${
+      allowedValues(setting)
+    } |`
   })
   return ['| setting | default | meaning | allowed |', '|---|---|---|---|', ...rows].join('\n')
 }

@@ -11,7 +11,9 @@ const pages: ReadonlyArray<readonly [page: string, current: (text: string) => st
   [protocolPage, pageWithTables, 'npm run docs:protocol'],
   [compatibilityPage, pageWithRecorded, 'npm run docs:compatibility'],
   // A page that nothing writes any more should be gone.
-  ...[...new Set([...reference.keys(), ...globSync(`${folder}/*.md`)])].map(page => [page, () => reference.get(page) ?? '', 'npm run docs:reference'] as const)
+  ...[...new Set([...reference.keys(), ...globSync(`${folder}/*.md`)])].map(page =>
+    [page, () => reference.get(page) ?? '', 'npm run docs:reference'] as const
+  )
 ]
 
 const stale = pages.filter(([page, current]) => {

@@ -13,7 +13,9 @@ export interface NewApi {
   readonly versions: readonly [number, number]
 }
 
-const template = ({ name, key, versions: [first, last] }: NewApi): string => `/** What it does, in a sentence or two, and what each version adds. */
+const template = (
+  { name, key, versions: [first, last] }: NewApi
+): string => `/** What it does, in a sentence or two, and what each version adds. */
 import { defineApi } from '../api.ts'
 import { int16, int32 } from '../schema.ts'
 
@@ -35,7 +37,9 @@ export const ${name} = defineApi({
 export function createApi (root: string, api: NewApi): string {
   const { name, key, versions: [first, last] } = api
   if (!/^[a-z][a-zA-Z]+$/.test(name)) throw new Error(`${name}: a name in camel case is wanted`)
-  if (![key, first, last].every(number => Number.isInteger(number) && number >= 0 && number <= 32767) || first > last) throw new Error('key and versions are numbers from 0 to 32767, in order')
+  if (![key, first, last].every(number => Number.isInteger(number) && number >= 0 && number <= 32767) || first > last) {
+    throw new Error('key and versions are numbers from 0 to 32767, in order')
+  }
   const folder = join(root, 'src/protocol')
   const listFile = join(folder, 'apis.ts')
   const list = readFileSync(listFile, 'utf8')
@@ -46,12 +50,20 @@ export function createApi (root: string, api: NewApi): string {
   if (owner !== undefined) throw new Error(`key ${key} belongs to ${owner}`)
   if (existsSync(file) || keys.has(name)) throw new Error(`${name} is there already`)
   const imports = [...list.matchAll(/^import \{ \w+ \} from '\.\/apis\/.*'$/gm)].map(([line]) => line)
-  const withImport = [...imports, `import { ${name} } from './apis/${fileName}'`].sort((a, b) => pathOf(a) < pathOf(b) ? -1 : 1)
+  const withImport = [...imports, `import { ${name} } from './apis/${fileName}'`].sort((a, b) =>
+    pathOf(a) < pathOf(b) ? -1 : 1
+  )
   const names = [...keys.set(name, key)].sort(([, a], [, b]) => a - b).map(([name]) => name)
   writeFileSync(file, template(api))
-  writeFileSync(listFile, list
-    .replace(imports.join('\n'), withImport.join('\n'))
-    .replace(/(export const apis = \{\n)[^}]*(\n\} as const)/, (_, before: string, after: string) => `${before}  ${names.join(',\n  ')}${after}`))
+  writeFileSync(
+    listFile,
+    list
+      .replace(imports.join('\n'), withImport.join('\n'))
+      .replace(
+        /(export const apis = \{\n)[^}]*(\n\} as const)/,
+        (_, before: string, after: string) => `${before}  ${names.join(',\n  ')}${after}`
+      )
+  )
   return file
 }
 

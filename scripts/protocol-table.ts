@@ -18,24 +18,35 @@ function apiTable (): string {
     const { key, name, versions: [first, last], advertisedFrom, flexibleSince } = api
     const advertised = advertisedFrom === first ? '' : `; advertised from ${advertisedFrom}`
     const offered = !(routedApis as readonly string[]).includes(name) ? 'not yet' : key < ownApiKey ? 'yes' : 'no'
-    return `| ${key} | [\`${name}\`](#${name.toLowerCase()}) | ${first}–${last}${advertised} | ${flexibleSince <= last ? `${flexibleSince}+` : 'none'} | ${offered} |`
+    return `| ${key} | [\`${name}\`](#${name.toLowerCase()}) | ${first}–${last}${advertised} | ${
+      flexibleSince <= last ? `${flexibleSince}+` : 'none'
+    } | ${offered} |`
   })
   return ['| key | API | versions | flexible | offered |', '|---|---|---|---|---|', ...rows].join('\n')
 }
 
 function errorTable (): string {
-  const rows = Object.entries(ErrorCode).sort(([, a], [, b]) => a - b).map(([name, code]) => `| ${code} | ${name} | ${isRetriable(code) ? 'yes' : ''} |`)
+  const rows = Object.entries(ErrorCode).sort(([, a], [, b]) => a - b).map(([name, code]) =>
+    `| ${code} | ${name} | ${isRetriable(code) ? 'yes' : ''} |`
+  )
   return ['| code | name | clients try again |', '|---|---|---|', ...rows].join('\n')
 }
 
 function layouts (): string {
-  return list.map(api => `### ${api.name}\n\n\`\`\`\nrequest\n${layout(api, api.request as Fields)}\nresponse\n${layout(api, api.response as Fields)}\n\`\`\``).join('\n\n')
+  return list.map(api =>
+    `### ${api.name}\n\n\`\`\`\nrequest\n${layout(api, api.request as Fields)}\nresponse\n${
+      layout(api, api.response as Fields)
+    }\n\`\`\``
+  ).join('\n\n')
 }
 
 function layout (api: AnyApi, fields: Fields, depth = 1): string {
   const lines = Object.entries(fields).flatMap(([name, field]) => {
     const inner = fieldsOf(field.type)
-    return [`${'  '.repeat(depth)}${name}: ${typeName(field.type)}${notes(api, field)}`, ...inner === undefined ? [] : [layout(api, inner, depth + 1)]]
+    return [
+      `${'  '.repeat(depth)}${name}: ${typeName(field.type)}${notes(api, field)}`,
+      ...inner === undefined ? [] : [layout(api, inner, depth + 1)]
+    ]
   })
   return lines.length === 0 ? `${'  '.repeat(depth)}(empty)` : lines.join('\n')
 }

@@ -27,7 +27,9 @@ const processWide = [
  * their durations, so every machine runs the same ones together. The longest processes start first.
  */
 export function planTests (
-  files: readonly string[], durations: Durations, read = (file: string) => readFileSync(file, 'utf8')
+  files: readonly string[],
+  durations: Durations,
+  read = (file: string) => readFileSync(file, 'utf8')
 ): Unit[] {
   const { fast = [], slow = [] } = Object.groupBy(files, file => tierOf(file) === 'fast' ? 'fast' : 'slow')
   const mayShare = (file: string): boolean => !processWide.some(pattern => pattern.test(read(file)))

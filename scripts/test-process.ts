@@ -11,7 +11,11 @@ const killAfterMs = 3000
 // With that compiler on a helper thread, a process can hang at its end: nodejs/node issue 54918.
 const nodeFlags = ['--no-concurrent-sparkplug']
 
-export interface Count { passed: number, failed: number, skipped: number }
+export interface Count {
+  passed: number
+  failed: number
+  skipped: number
+}
 
 /** A file that is the main module of its process, or files that `test-together.ts` runs. */
 export type Unit = string | readonly string[]
@@ -51,7 +55,9 @@ export class TestProcess {
     }
     const words = this.#isTogether ? [join(import.meta.dirname, 'test-together.ts'), ...this.files] : this.files
     const child = spawn(process.execPath, [...nodeFlags, ...words], {
-      env, stdio: ['ignore', 'pipe', 'inherit'], detached: true
+      env,
+      stdio: ['ignore', 'pipe', 'inherit'],
+      detached: true
     })
     this.#child = child
     const parser = new Parser()

@@ -23,7 +23,10 @@ export interface RunResult {
  * Prints one line a file, each failure in full, and one line when the whole run took too long.
  * That one counts as one failure, however many files it stopped or left out.
  */
-export async function runTests (units: readonly Unit[], { jobs, fileMsMax, runMsMax, print }: RunOptions): Promise<RunResult> {
+export async function runTests (
+  units: readonly Unit[],
+  { jobs, fileMsMax, runMsMax, print }: RunOptions
+): Promise<RunResult> {
   const files = units.map(unit => new TestProcess(unit, print))
   const waiting = [...files]
   const running = new Set<TestProcess>()
@@ -40,14 +43,19 @@ export async function runTests (units: readonly Unit[], { jobs, fileMsMax, runMs
   const work = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
       running.add(file)
-      const fileLimit = setTimeout(() => file.cut(`it reached the limit of ${inWords(fileMsMax)} for one file`), fileMsMax)
+      const fileLimit = setTimeout(
+        () => file.cut(`it reached the limit of ${inWords(fileMsMax)} for one file`),
+        fileMsMax
+      )
       await file.run()
       clearTimeout(fileLimit)
       running.delete(file)
     }
   }
   // Files run in process groups of their own, which neither a terminal's Ctrl-C nor the end of this process reaches.
-  const stopAll = (): void => { for (const file of running) file.stop() }
+  const stopAll = (): void => {
+    for (const file of running) file.stop()
+  }
   const endAll = (): never => process.exit(1)
   process.on('exit', stopAll)
   for (const signal of endSignals) process.on(signal, endAll)

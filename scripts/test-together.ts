@@ -18,9 +18,10 @@ const tapSource = `
   export * from ${JSON.stringify(import.meta.resolve('tap'))}
   export { current as default } from ${JSON.stringify(import.meta.url)}`
 registerHooks({
-  resolve: (specifier, context, nextResolve) => specifier === 'tap'
-    ? { url: `data:text/javascript,${encodeURIComponent(tapSource)}`, shortCircuit: true }
-    : nextResolve(specifier, context)
+  resolve: (specifier, context, nextResolve) =>
+    specifier === 'tap'
+      ? { url: `data:text/javascript,${encodeURIComponent(tapSource)}`, shortCircuit: true }
+      : nextResolve(specifier, context)
 })
 
 for (const file of files) {

@@ -29,7 +29,10 @@ export type { Broker, BrokerClock, BrokerHooks, BrokerOptions }
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
-  const [broker, { optionWarnings }] = await Promise.all([import('./broker/broker.ts'), import('./base/config/config.ts')])
+  const [broker, { optionWarnings }] = await Promise.all([
+    import('./broker/broker.ts'),
+    import('./base/config/config.ts')
+  ])
   for (const warning of optionWarnings(options)) process.emitWarning(warning, 'RingMQWarning')
   return await broker.startBroker(options, hooks)
 }

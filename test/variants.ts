@@ -12,7 +12,10 @@ export interface Change {
   readonly replace: string
 }
 
-interface Variant { readonly folders: readonly string[], readonly changes: readonly Change[] }
+interface Variant {
+  readonly folders: readonly string[]
+  readonly changes: readonly Change[]
+}
 
 const source = new URL('../src/', import.meta.url).href
 const variants: Variant[] = []
@@ -26,26 +29,34 @@ function changed (name: string, text: string, changes: readonly Change[]): strin
   return text.replace(/#(?=[a-z]\w*)/g, '_')
 }
 
-const isIn = (url: string, { folders }: Variant): boolean => folders.some(folder => url.startsWith(`${source}${folder}/`))
+const isIn = (url: string, { folders }: Variant): boolean =>
+  folders.some(folder => url.startsWith(`${source}${folder}/`))
 
 registerHooks({
   resolve (specifier, context, nextResolve) {
     const resolved = nextResolve(specifier, context)
     const number = /\?variant=(\d+)$/.exec(context.parentURL ?? '')?.[1]
-    if (number === undefined || !isIn(resolved.url, variants[Number(number)]!) || resolved.url.includes('?')) return resolved
+    if (number === undefined || !isIn(resolved.url, variants[Number(number)]!) || resolved.url.includes('?')) {
+      return resolved
+    }
     return { ...resolved, url: `${resolved.url}?variant=${number}` }
   },
   load (url, context, nextLoad) {
     const loaded = nextLoad(url, context)
     const variant = /\/([\w-]+\.ts)\?variant=(\d+)$/.exec(url)
     if (variant === null) return loaded
-    const text = typeof loaded.source === 'string' ? loaded.source : new TextDecoder().decode(loaded.source as Uint8Array)
+    const text = typeof loaded.source === 'string'
+      ? loaded.source
+      : new TextDecoder().decode(loaded.source as Uint8Array)
     return { ...loaded, source: changed(variant[1]!, text, variants[Number(variant[2])]!.changes) }
   }
 })
 
 /** @returns what loads a module of the variant, by its path in src */
-export function makeVariant (folders: readonly string[], changes: readonly Change[]): <Module>(path: string) => Promise<Module> {
+export function makeVariant (
+  folders: readonly string[],
+  changes: readonly Change[]
+): <Module>(path: string) => Promise<Module> {
   const query = `?variant=${variants.push({ folders, changes }) - 1}`
   return async path => await import(`${source}${path}${query}`)
 }

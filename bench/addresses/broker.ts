@@ -10,7 +10,10 @@ import { runLoad } from '../raw-loader.ts'
 import { dataFolder, startRingmq, type Subject } from '../subjects.ts'
 import type { Producer } from './producers.ts'
 
-export interface Variant { readonly threads: number, readonly addresses: boolean }
+export interface Variant {
+  readonly threads: number
+  readonly addresses: boolean
+}
 
 export interface Run extends Measurement {
   /** The broker's CPU time to the nanosecond: the ticks of `cpu` are too coarse for short runs. */
@@ -37,17 +40,41 @@ export class Broker {
   }
 
   static async start ({ threads, addresses }: Variant): Promise<Broker> {
-    const broker = new Broker(await startRingmq({ flush: 'os', threads, threadAddresses: addresses, dataDir: dataFolder(`ringmq-${threads}-${addresses}`) }), threads)
+    const broker = new Broker(
+      await startRingmq({
+        flush: 'os',
+        threads,
+        threadAddresses: addresses,
+        dataDir: dataFolder(`ringmq-${threads}-${addresses}`)
+      }),
+      threads
+    )
     await broker.#createTopic()
     return broker
   }
 
-  async stop (): Promise<void> { await this.#subject.stop() }
+  async stop (): Promise<void> {
+    await this.#subject.stop()
+  }
 
   /** Clients with large batches send too few requests to get the broker's code compiled, so many small requests come first. */
   async warm (producers: readonly Producer[]): Promise<void> {
     const { port, server } = this.#subject
-    await runLoad({ load: 'produce', port, serverPid: server.pid, topic: this.#topic, keepTopic: true, partitions, valueBytes, recordsPerBatch: 4, connections: 8, inFlight: 2, warmupRequests: 0, requests: 50_000, secondsMax: 10 })
+    await runLoad({
+      load: 'produce',
+      port,
+      serverPid: server.pid,
+      topic: this.#topic,
+      keepTopic: true,
+      partitions,
+      valueBytes,
+      recordsPerBatch: 4,
+      connections: 8,
+      inFlight: 2,
+      warmupRequests: 0,
+      requests: 50_000,
+      secondsMax: 10
+    })
     await this.#replaceTopic()
     for (const producer of producers) {
       await producer.produce(this.#load(producer.messages / 2))
@@ -59,12 +86,18 @@ export class Broker {
   async measure (producer: Producer, messages: number): Promise<Run> {
     const before = await countersOf(this.#subject)
     let seconds = 0
-    const { cpu, ranSeconds } = await observe(this.#subject.server.pid, async () => { seconds = await producer.produce(this.#load(messages)) })
+    const { cpu, ranSeconds } = await observe(this.#subject.server.pid, async () => {
+      seconds = await producer.produce(this.#load(messages))
+    })
     if (this.#threads > 1) await sleep(countedAfterMs)
     const after = await countersOf(this.#subject)
     const held = await this.#ask(async client => await client.offsets(this.#topic, partitions, -1))
     const heldSum = held.reduce((sum, count) => sum + count)
-    if (heldSum !== messages) throw new Error(`${producer.name} sent ${messages} messages, but the partitions hold ${held.join(' + ')} = ${heldSum}`)
+    if (heldSum !== messages) {
+      throw new Error(
+        `${producer.name} sent ${messages} messages, but the partitions hold ${held.join(' + ')} = ${heldSum}`
+      )
+    }
     await this.#replaceTopic()
     const grown = (name: string): number => after(name) - before(name)
     return {
@@ -81,9 +114,13 @@ export class Broker {
     }
   }
 
-  get #topic (): string { return `addresses-${this.#topicCount}` }
+  get #topic (): string {
+    return `addresses-${this.#topicCount}`
+  }
 
-  #load (messages: number): ClientLoad { return { subject: this.#subject, topic: this.#topic, partitions, messages, valueBytes } }
+  #load (messages: number): ClientLoad {
+    return { subject: this.#subject, topic: this.#topic, partitions, messages, valueBytes }
+  }
 
   /** The next topic is created now, so that the metrics have counted this work before the broker's next turn. */
   async #replaceTopic (): Promise<void> {
@@ -96,13 +133,18 @@ export class Broker {
     this.#topicCount++
     await this.#ask(async client => await client.createTopic(this.#topic, partitions))
     const shares = (await metricsOf(this.#subject))('thread_partitions').filter(count => count > 0)
-    if (shares.length !== this.#threads || shares.some(count => count !== shares[0])) throw new Error(`the threads have ${shares.join(' + ')} partitions`)
+    if (shares.length !== this.#threads || shares.some(count => count !== shares[0])) {
+      throw new Error(`the threads have ${shares.join(' + ')} partitions`)
+    }
   }
 
   /** Waits until its partitions have stopped, so that the next run does not pay for that. */
   async #deleteTopic (): Promise<void> {
     await this.#ask(async client => await client.deleteTopic(this.#topic))
-    await until(async () => (await countersOf(this.#subject))('partitions') === 0, `the partitions of ${this.#topic} have stopped`)
+    await until(
+      async () => (await countersOf(this.#subject))('partitions') === 0,
+      `the partitions of ${this.#topic} have stopped`
+    )
   }
 
   async #ask<Answer> (question: (client: Client) => Promise<Answer>): Promise<Answer> {

@@ -11,7 +11,11 @@ export interface NodeLoad {
   readonly valueBytes: number
 }
 
-interface Message { readonly topic: string, readonly partition: number, readonly value: Buffer }
+interface Message {
+  readonly topic: string
+  readonly partition: number
+  readonly value: Buffer
+}
 type Send = (messages: Message[]) => Promise<unknown>
 
 /** These libraries batch only what one call holds. The numbers are those of the bench `sdk`. */
@@ -21,7 +25,9 @@ const callers = 4
 const connectors: Record<NodeLoad['library'], (load: NodeLoad) => Promise<Send>> = {
   kafkajs: async ({ broker, topic }) => {
     const { default: { Kafka, logLevel, Partitioners } } = await import('kafkajs')
-    const producer = new Kafka({ brokers: [broker], logLevel: logLevel.NOTHING }).producer({ createPartitioner: Partitioners.DefaultPartitioner })
+    const producer = new Kafka({ brokers: [broker], logLevel: logLevel.NOTHING }).producer({
+      createPartitioner: Partitioners.DefaultPartitioner
+    })
     await producer.connect()
     return async messages => await producer.send({ topic, messages, acks: -1 })
   },
@@ -39,7 +45,13 @@ const started = performance.now()
 let sent = 0
 await Promise.all(Array.from({ length: callers }, async () => {
   while (sent < load.messages) {
-    await send(Array.from({ length: Math.min(callMessages, load.messages - sent) }, () => ({ topic: load.topic, partition: sent++ % load.partitions, value })))
+    await send(
+      Array.from({ length: Math.min(callMessages, load.messages - sent) }, () => ({
+        topic: load.topic,
+        partition: sent++ % load.partitions,
+        value
+      }))
+    )
   }
 }))
 console.log((performance.now() - started) / 1000)

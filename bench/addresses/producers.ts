@@ -13,9 +13,9 @@ export interface Producer {
   /** Chosen for a run of about 2 s on a quiet machine with two cores. */
   readonly messages: number
   /** @throws when the client is not installed */
-  find (): Promise<unknown>
+  find(): Promise<unknown>
   /** Returns the seconds that it took to produce. */
-  produce (load: ClientLoad): Promise<number>
+  produce(load: ClientLoad): Promise<number>
 }
 
 const withinMs = 120_000
@@ -46,7 +46,16 @@ export const producers: readonly Producer[] = [
 async function kcatProduce ({ subject, topic, messages, valueBytes }: ClientLoad): Promise<number> {
   // With sticky partitioning, all that kcat has read before it knows the topic would go to one partition.
   const settings = ['acks=all', 'sticky.partitioning.linger.ms=0'].flatMap(setting => ['-X', setting])
-  const { seconds } = await runProgram('kcat', ['-P', '-b', `127.0.0.1:${subject.port}`, '-t', topic, ...settings, '-l', linesFile(messages, valueBytes)], { withinMs })
+  const { seconds } = await runProgram('kcat', [
+    '-P',
+    '-b',
+    `127.0.0.1:${subject.port}`,
+    '-t',
+    topic,
+    ...settings,
+    '-l',
+    linesFile(messages, valueBytes)
+  ], { withinMs })
   return seconds
 }
 
@@ -66,7 +75,10 @@ function nodeProducer (library: NodeLoad['library'], packageName: string, messag
     find: async () => import.meta.resolve(packageName),
     produce: async ({ subject, ...rest }) => {
       const load: NodeLoad = { ...rest, library, broker: `127.0.0.1:${subject.port}` }
-      const { stdout } = await runProgram(process.execPath, [join(import.meta.dirname, 'node-producer.ts'), JSON.stringify(load)], { withinMs })
+      const { stdout } = await runProgram(process.execPath, [
+        join(import.meta.dirname, 'node-producer.ts'),
+        JSON.stringify(load)
+      ], { withinMs })
       return Number(stdout)
     }
   }

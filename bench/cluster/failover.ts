@@ -34,8 +34,23 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
   const topic = `${failure}-${process.pid}-${topics++}`
   await topicWithThree(looker, addresses, topic, topicPartitions)
   const keys = Array.from({ length: topicPartitions }, (_, i) => history.addKey(`${topic}/${i}`))
-  const producer = new RawProducer({ client: prober, history, topic, partition: 0, key: keys[0]!, chance: seededChance(1), window: 1, paceMs: 1, retryMs: 2, recordsMax: 1 })
-  const libraries = failure === 'graceful' ? realClientNames.map(name => new RealProducer(name, { addresses, topic, keys, history, chance: seededChance(2), paceMs: 5 })) : []
+  const producer = new RawProducer({
+    client: prober,
+    history,
+    topic,
+    partition: 0,
+    key: keys[0]!,
+    chance: seededChance(1),
+    window: 1,
+    paceMs: 1,
+    retryMs: 2,
+    recordsMax: 1
+  })
+  const libraries = failure === 'graceful'
+    ? realClientNames.map(name =>
+      new RealProducer(name, { addresses, topic, keys, history, chance: seededChance(2), paceMs: 5 })
+    )
+    : []
   producer.start()
   for (const library of libraries) library.start()
   const gapsMs: number[] = []
@@ -54,11 +69,15 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
       else await subject.start(leader)
       await wholeTopic(looker, addresses, topic, topicPartitions)
       await sleep(500)
-      for (const [at, { pulse }] of libraries.entries()) libraryGapsMs[at]!.push(pulse.longestGap(faultAt, performance.now()))
+      for (const [at, { pulse }] of libraries.entries()) {
+        libraryGapsMs[at]!.push(pulse.longestGap(faultAt, performance.now()))
+      }
     }
     await producer.stop()
     for (const library of libraries) await library.stop()
-    for (const [partition, key] of keys.entries()) await readEverything({ client: looker, history, topic, partition, key })
+    for (const [partition, key] of keys.entries()) {
+      await readEverything({ client: looker, history, topic, partition, key })
+    }
     const { anomalies, acknowledged } = check(history, { finished: true })
     if (!anomalies.isEmpty) throw new Error(`${subject.name}: the history is not sound:\n${anomalies}`)
     if (producer.faults.length > 0) throw new Error(producer.faults.join('\n'))
@@ -70,8 +89,12 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
       'ms without an acknowledgement, most': Math.max(...gapsMs),
       times,
       'records acknowledged, none lost': acknowledged,
-      ...Object.fromEntries(libraries.map(({ name }, at) => [`ms without an acknowledgement, ${name}, median`, median(libraryGapsMs[at]!)])),
-      ...failure === 'graceful' ? { 'errors seen by users of kafkajs and platformatic': seen.reduce((sum, [, count]) => sum + count, 0) } : {}
+      ...Object.fromEntries(
+        libraries.map(({ name }, at) => [`ms without an acknowledgement, ${name}, median`, median(libraryGapsMs[at]!)])
+      ),
+      ...failure === 'graceful'
+        ? { 'errors seen by users of kafkajs and platformatic': seen.reduce((sum, [, count]) => sum + count, 0) }
+        : {}
     }
   } finally {
     await looker.close()
@@ -81,12 +104,15 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
 
 async function fail (subject: ClusterSubject, failure: Failure, leader: number): Promise<void> {
   switch (failure) {
-    case 'kill': return await subject.kill(leader)
-    case 'pause': return subject.pause(leader)
+    case 'kill':
+      return await subject.kill(leader)
+    case 'pause':
+      return subject.pause(leader)
     case 'drop':
       if (subject.cutOff === undefined) throw new Error('packets cannot be dropped in this network')
       return await subject.cutOff(leader)
-    case 'graceful': return await subject.stop(leader)
+    case 'graceful':
+      return await subject.stop(leader)
   }
 }
 
@@ -94,7 +120,9 @@ async function moved ({ pulse }: Pick<RawProducer, 'pulse'>, more: number): Prom
   const goal = pulse.count + more
   const end = performance.now() + recoverMsMax
   while (pulse.count < goal) {
-    if (performance.now() > end) throw new Error(`${goal - pulse.count} of ${more} records were not acknowledged within ${recoverMsMax} ms`)
+    if (performance.now() > end) {
+      throw new Error(`${goal - pulse.count} of ${more} records were not acknowledged within ${recoverMsMax} ms`)
+    }
     await sleep(10)
   }
 }
@@ -122,7 +150,19 @@ export async function electionStorm (subject: ClusterSubject, partitions: number
     const ledMs = performance.now() - killedAt
     const writer = new ClusterClient({ addresses: addresses.filter((_, i) => i !== index), answerMs: 1000 })
     const history = new History()
-    const producers = lost.map(({ index: partition }) => new RawProducer({ client: writer, history, topic, partition, key: history.addKey(`${topic}/${partition}`), chance: seededChance(partition), window: 1, paceMs: 10_000, recordsMax: 1 }))
+    const producers = lost.map(({ index: partition }) =>
+      new RawProducer({
+        client: writer,
+        history,
+        topic,
+        partition,
+        key: history.addKey(`${topic}/${partition}`),
+        chance: seededChance(partition),
+        window: 1,
+        paceMs: 10_000,
+        recordsMax: 1
+      })
+    )
     for (const producer of producers) producer.start()
     await eventually('every partition takes a record', async () => producers.every(({ pulse }) => pulse.count > 0))
     const writableMs = performance.now() - killedAt
@@ -130,7 +170,12 @@ export async function electionStorm (subject: ClusterSubject, partitions: number
     await writer.close()
     await subject.start(index)
     await wholeTopic(client, addresses, topic, partitions)
-    return { partitions, 'led by the one that was killed': lost.length, 'ms until all have leaders': ledMs, 'ms until all take a record, clients of each starting then': writableMs }
+    return {
+      partitions,
+      'led by the one that was killed': lost.length,
+      'ms until all have leaders': ledMs,
+      'ms until all take a record, clients of each starting then': writableMs
+    }
   } finally {
     await client.close()
   }

@@ -36,7 +36,9 @@ export class Figures {
 
   constructor ({ smoke, again, out }: Pick<BenchOptions, 'smoke' | 'again' | 'out'>) {
     this.#again = again
-    this.#versions = smoke ? { ringmq: 'smoke', kafka: 'smoke', nats: 'smoke' } : { ringmq: currentCommit(), kafka: kafkaVersion, nats: natsVersion }
+    this.#versions = smoke
+      ? { ringmq: 'smoke', kafka: 'smoke', nats: 'smoke' }
+      : { ringmq: currentCommit(), kafka: kafkaVersion, nats: natsVersion }
     if (out === undefined) return
     mkdirSync(out, { recursive: true })
     this.#file = join(out, 'cluster.jsonl')
@@ -48,10 +50,14 @@ export class Figures {
     }
   }
 
-  #full (key: Key): Omit<FigureLine, 'time' | 'values'> { return { ...key, version: this.#versions[key.server], machine: this.#machine } }
+  #full (key: Key): Omit<FigureLine, 'time' | 'values'> {
+    return { ...key, version: this.#versions[key.server], machine: this.#machine }
+  }
 
   /** Whether it need not be measured. */
-  has (key: Key): boolean { return !this.#again && this.#known.has(keyOf(this.#full(key))) }
+  has (key: Key): boolean {
+    return !this.#again && this.#known.has(keyOf(this.#full(key)))
+  }
 
   async measure (key: Key, run: () => Promise<Values>): Promise<FigureLine> {
     const full = this.#full(key)
@@ -68,7 +74,14 @@ export class Figures {
 }
 
 function keyOf ({ row, server, version, machine, settings, round }: Omit<FigureLine, 'time' | 'values'>): string {
-  return JSON.stringify([row, server, version, machine, Object.entries(settings).toSorted(([a], [b]) => a < b ? -1 : 1), round])
+  return JSON.stringify([
+    row,
+    server,
+    version,
+    machine,
+    Object.entries(settings).toSorted(([a], [b]) => a < b ? -1 : 1),
+    round
+  ])
 }
 
 /** A line for each row and figure, a column for each server and flush; the middle of the rounds, and how far they lie apart. */
@@ -78,9 +91,15 @@ export function markdownTable (lines: readonly FigureLine[]): string {
   for (const [row, own] of Map.groupBy(lines, ({ row }) => row)) {
     for (const name of new Set(own.flatMap(({ values }) => Object.keys(values)))) {
       const cells = columns.map(column => {
-        const values = own.filter(line => columnOf(line) === column).map(({ values }) => values[name]).filter(value => value !== undefined)
+        const values = own.filter(line => columnOf(line) === column).map(({ values }) => values[name]).filter(value =>
+          value !== undefined
+        )
         if (values.length === 0) return '–'
-        return values.length === 1 ? figure(values[0]!) : `${figure(median(values))} (${figure(Math.min(...values))}…${figure(Math.max(...values))}, ${values.length})`
+        return values.length === 1
+          ? figure(values[0]!)
+          : `${figure(median(values))} (${figure(Math.min(...values))}…${
+            figure(Math.max(...values))
+          }, ${values.length})`
       })
       table.push(`| ${row} | ${name} | ${cells.join(' | ')} |`)
     }

@@ -20,7 +20,12 @@ let groups = 0
 
 /** The address of the group's coordinator. */
 async function coordinatorOf (client: ClusterClient, groupId: string): Promise<string> {
-  return await client.ask(findCoordinator, 3, { key: groupId, keyType: 0 }, ({ errorCode, host, port }) => errorCode === ErrorCode.NONE ? `${host}:${port}` : undefined)
+  return await client.ask(
+    findCoordinator,
+    3,
+    { key: groupId, keyType: 0 },
+    ({ errorCode, host, port }) => errorCode === ErrorCode.NONE ? `${host}:${port}` : undefined
+  )
 }
 
 function throwFaults (members: readonly GroupMember[]): void {
@@ -35,7 +40,10 @@ export async function groupFailover (subject: ClusterSubject, times: number): Pr
   const groupId = `failover-${process.pid}-${groups++}`
   const topic = groupId
   await topicWithThree(client, addresses, topic, 3)
-  const members = Array.from({ length: 3 }, () => new GroupMember({ addresses, groupId, topic, partitions: 3, commits: true }))
+  const members = Array.from(
+    { length: 3 },
+    () => new GroupMember({ addresses, groupId, topic, partitions: 3, commits: true })
+  )
   const gapsMs: number[] = []
   const moved = async (): Promise<void> => {
     const goals = members.map(({ pulse }) => pulse.count + commitsAfter)
@@ -74,7 +82,8 @@ export async function rebalance (subject: ClusterSubject, partitions: number, ti
   const { addresses } = subject
   const client = new ClusterClient({ addresses, answerMs: patientMs })
   const groupId = `rebalance-${process.pid}-${groups++}`
-  const newMember = (): GroupMember => new GroupMember({ addresses, groupId, topic: groupId, partitions, commits: false })
+  const newMember = (): GroupMember =>
+    new GroupMember({ addresses, groupId, topic: groupId, partitions, commits: false })
   const members = Array.from({ length: 8 }, newMember)
   /** All partitions are given out, in one generation. */
   const settled = async (present: readonly GroupMember[], after: number): Promise<void> => {
@@ -82,8 +91,10 @@ export async function rebalance (subject: ClusterSubject, partitions: number, ti
     while (true) {
       const [first] = present
       const given = present.flatMap(({ partitions = [] }) => partitions)
-      if (first!.generation > after && given.length === partitions && new Set(given).size === partitions &&
-        present.every(({ generation, partitions }) => partitions !== undefined && generation === first!.generation)) return
+      if (
+        first!.generation > after && given.length === partitions && new Set(given).size === partitions &&
+        present.every(({ generation, partitions }) => partitions !== undefined && generation === first!.generation)
+      ) return
       if (performance.now() > end) throw new Error('no rebalance is over within a minute')
       await sleep(1)
     }
@@ -154,14 +165,23 @@ export async function idleGroups (subject: ClusterSubject, count: number, second
       for (let at = 0; at < groupIds.length; at += groupsOfConnection) {
         const connection = await RawClient.connect(address)
         connections.push(connection)
-        members.push(...await Promise.all(groupIds.slice(at, at + groupsOfConnection).map(async groupId => ({ connection, member: await join(connection, groupId) }))))
+        members.push(
+          ...await Promise.all(
+            groupIds.slice(at, at + groupsOfConnection).map(async groupId => ({
+              connection,
+              member: await join(connection, groupId)
+            }))
+          )
+        )
       }
     }
     const all = Promise.all(members.map(async ({ connection, member }, at) => {
       await sleep(heartbeatMs * at / members.length)
       while (!end.signal.aborted) {
         const { errorCode } = await connection.call(heartbeat, 3, member)
-        if (errorCode !== ErrorCode.NONE) throw new Error(`the heartbeat of ${member.groupId} was answered with ${errorCode}`)
+        if (errorCode !== ErrorCode.NONE) {
+          throw new Error(`the heartbeat of ${member.groupId} was answered with ${errorCode}`)
+        }
         beats++
         await sleep(heartbeatMs)
       }
@@ -188,13 +208,30 @@ export async function idleGroups (subject: ClusterSubject, count: number, second
   }
 }
 
-interface Member { readonly groupId: string, readonly generationId: number, readonly memberId: string, readonly groupInstanceId: null }
+interface Member {
+  readonly groupId: string
+  readonly generationId: number
+  readonly memberId: string
+  readonly groupInstanceId: null
+}
 
 async function join (connection: RawClient, groupId: string): Promise<Member> {
   const protocol = { name: 'even', metadata: new Uint8Array(0) }
-  const { errorCode, generationId, memberId } = await connection.call(joinGroup, 3, { groupId, sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 45_000, memberId: '', protocolType: 'consumer', protocols: [protocol] })
+  const { errorCode, generationId, memberId } = await connection.call(joinGroup, 3, {
+    groupId,
+    sessionTimeoutMs: 45_000,
+    rebalanceTimeoutMs: 45_000,
+    memberId: '',
+    protocolType: 'consumer',
+    protocols: [protocol]
+  })
   if (errorCode !== ErrorCode.NONE) throw new Error(`${groupId} was not joined: ${errorCode}`)
-  const synced = await connection.call(syncGroup, 3, { groupId, generationId, memberId, assignments: [{ memberId, assignment: new Uint8Array(1) }] })
+  const synced = await connection.call(syncGroup, 3, {
+    groupId,
+    generationId,
+    memberId,
+    assignments: [{ memberId, assignment: new Uint8Array(1) }]
+  })
   if (synced.errorCode !== ErrorCode.NONE) throw new Error(`${groupId} has no assignment: ${synced.errorCode}`)
   return { groupId, generationId, memberId, groupInstanceId: null }
 }

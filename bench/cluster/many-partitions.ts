@@ -6,7 +6,12 @@ import type { Values } from './figures.ts'
 import { type ClusterSubject, costSince, cpuOf, memoryOf } from './subject.ts'
 import { topicWithThree } from './topics.ts'
 
-export async function idle (subject: ClusterSubject, partitions: number, settleSeconds: number, seconds: number): Promise<Values> {
+export async function idle (
+  subject: ClusterSubject,
+  partitions: number,
+  settleSeconds: number,
+  seconds: number
+): Promise<Values> {
   const client = new ClusterClient({ addresses: subject.addresses, answerMs: 10_000 })
   try {
     const createMs = await topicWithThree(client, subject.addresses, `idle-${process.pid}`, partitions)
@@ -43,7 +48,20 @@ export async function steady (subject: ClusterSubject, partitions: number, minut
     let sent = 0
     let after = before
     while (performance.now() < end) {
-      await runKafkaTool('producerPerformance', ['--topic', topic, '--num-records', String(messages), '--record-size', '1024', '--throughput', '-1', '--bootstrap-server', subject.addresses.join(), '--command-property', 'acks=all'], { withinMs: 600_000 })
+      await runKafkaTool('producerPerformance', [
+        '--topic',
+        topic,
+        '--num-records',
+        String(messages),
+        '--record-size',
+        '1024',
+        '--throughput',
+        '-1',
+        '--bootstrap-server',
+        subject.addresses.join(),
+        '--command-property',
+        'acks=all'
+      ], { withinMs: 600_000 })
       sent += messages
       // Brokers close connections that nobody uses for ten minutes.
       after = await client.metadata([topic])

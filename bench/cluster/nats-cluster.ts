@@ -22,17 +22,32 @@ export async function startNatsCluster (): Promise<ClusterSubject> {
     const dataDir = join(folder, `node-${i + 1}`)
     mkdirSync(dataDir, { recursive: true })
     const file = join(dataDir, 'nats.conf')
-    writeFileSync(file, [
-      `server_name: n${i + 1}`, `listen: "127.0.0.1:${ports[i]}"`, `jetstream { store_dir: "${dataDir}" }`,
-      `cluster { name: bench, listen: "127.0.0.1:${clusterPorts[i]}", routes: [${clusterPorts.map(port => `"nats://127.0.0.1:${port}"`).join(', ')}] }`, ''
-    ].join('\n'))
-    return Server.start({ name: `nats ${i + 1}`, command: program, args: ['-c', file], logFile: join(folder, `node-${i + 1}.log`) }, async () => {
+    writeFileSync(
+      file,
+      [
+        `server_name: n${i + 1}`,
+        `listen: "127.0.0.1:${ports[i]}"`,
+        `jetstream { store_dir: "${dataDir}" }`,
+        `cluster { name: bench, listen: "127.0.0.1:${clusterPorts[i]}", routes: [${
+          clusterPorts.map(port => `"nats://127.0.0.1:${port}"`).join(', ')
+        }] }`,
+        ''
+      ].join('\n')
+    )
+    return Server.start({
+      name: `nats ${i + 1}`,
+      command: program,
+      args: ['-c', file],
+      logFile: join(folder, `node-${i + 1}.log`)
+    }, async () => {
       const info = await natsRequest(ports[i]!, '$JS.API.INFO', '')
       return info.includes('"memory"') && !info.includes('"error"')
     })
   })
   const running = await Promise.all(servers)
-  const notHere = (): never => { throw new Error('only its throughput is measured') }
+  const notHere = (): never => {
+    throw new Error('only its throughput is measured')
+  }
   return {
     name: 'nats',
     addresses: ports.map(port => `127.0.0.1:${port}`),
@@ -44,6 +59,8 @@ export async function startNatsCluster (): Promise<ClusterSubject> {
     start: notHere,
     cutOff: undefined,
     heal: async () => {},
-    close: async () => { await Promise.all(running.map(async server => await server.stop())) }
+    close: async () => {
+      await Promise.all(running.map(async server => await server.stop()))
+    }
   }
 }

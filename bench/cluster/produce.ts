@@ -29,13 +29,29 @@ export async function produceOnce (subject: ClusterSubject, settings: ProduceSet
   return subject.name === 'nats' ? await publish(subject, settings) : await produceKafka(subject, settings)
 }
 
-async function produceKafka (subject: ClusterSubject, { partitions, valueBytes, messages }: ProduceSettings): Promise<Values> {
+async function produceKafka (
+  subject: ClusterSubject,
+  { partitions, valueBytes, messages }: ProduceSettings
+): Promise<Values> {
   const client = new ClusterClient({ addresses: subject.addresses, answerMs: 10_000 })
   const topic = `produce-${process.pid}-${topics++}`
   try {
     await topicWithThree(client, subject.addresses, topic, partitions)
     const before = cpuOf(subject)
-    const { stdout } = await runKafkaTool('producerPerformance', ['--topic', topic, '--num-records', String(messages), '--record-size', String(valueBytes), '--throughput', '-1', '--bootstrap-server', subject.addresses.join(), '--command-property', 'acks=all'], { withinMs })
+    const { stdout } = await runKafkaTool('producerPerformance', [
+      '--topic',
+      topic,
+      '--num-records',
+      String(messages),
+      '--record-size',
+      String(valueBytes),
+      '--throughput',
+      '-1',
+      '--bootstrap-server',
+      subject.addresses.join(),
+      '--command-property',
+      'acks=all'
+    ], { withinMs })
     // Followers may still have some of it to do.
     await new Promise(resolve => setTimeout(resolve, 1000))
     const values = costs(subject, before, messages * valueBytes)
@@ -45,7 +61,12 @@ async function produceKafka (subject: ClusterSubject, { partitions, valueBytes, 
     for (let partition = 0; partition < partitions; partition++) held += await client.endOf(topic, partition)
     // Control batches take offsets too.
     if (held < messages) throw new Error(`${topic} holds ${held} records, not ${messages}`)
-    return { 'MB/s': Number(last[2]) * valueBytes / 1e6, ...values, 'p50 ms': Number(last[3]), 'p99 ms': Number(last[4]) }
+    return {
+      'MB/s': Number(last[2]) * valueBytes / 1e6,
+      ...values,
+      'p50 ms': Number(last[3]),
+      'p99 ms': Number(last[4])
+    }
   } finally {
     await client.ask(deleteTopics, 6, { topics: [{ name: topic }], timeoutMs: 10_000 }, () => true).catch(() => {})
     await client.close()
@@ -56,8 +77,25 @@ async function produceKafka (subject: ClusterSubject, { partitions, valueBytes, 
 async function publish (subject: ClusterSubject, { valueBytes, messages }: ProduceSettings): Promise<Values> {
   const before = cpuOf(subject)
   const port = Number(subject.addresses[0]!.split(':')[1])
-  const outcome = await runLoad({ load: 'nats-append', port, serverPid: subject.pidOf(0)!, topic: `produce${topics++}`, replicas: 3, valueBytes, connections: natsConnections, inFlight: natsInFlight, warmupRequests: 0, requests: messages, secondsMax: 60 })
-  return { 'MB/s': outcome.bytes / outcome.seconds / 1e6, ...costs(subject, before, outcome.bytes), 'p50 ms': outcome.latencyMs?.p50 ?? NaN, 'p99 ms': outcome.latencyMs?.p99 ?? NaN }
+  const outcome = await runLoad({
+    load: 'nats-append',
+    port,
+    serverPid: subject.pidOf(0)!,
+    topic: `produce${topics++}`,
+    replicas: 3,
+    valueBytes,
+    connections: natsConnections,
+    inFlight: natsInFlight,
+    warmupRequests: 0,
+    requests: messages,
+    secondsMax: 60
+  })
+  return {
+    'MB/s': outcome.bytes / outcome.seconds / 1e6,
+    ...costs(subject, before, outcome.bytes),
+    'p50 ms': outcome.latencyMs?.p50 ?? NaN,
+    'p99 ms': outcome.latencyMs?.p99 ?? NaN
+  }
 }
 
 function costs (subject: ClusterSubject, before: ReturnType<typeof cpuOf>, bytes: number): Values {

@@ -17,7 +17,10 @@ import { startNatsCluster } from './nats-cluster.ts'
 import { produceOnce } from './produce.ts'
 import { type ClusterSubject, nodes, startRingmqCluster } from './subject.ts'
 
-interface Contestant { readonly server: ServerName, readonly flush: Flush }
+interface Contestant {
+  readonly server: ServerName
+  readonly flush: Flush
+}
 
 interface Row {
   readonly name: string
@@ -27,8 +30,8 @@ interface Row {
   /** Needs packets that can be dropped. */
   readonly inNamespaces?: boolean
   /** Once for each cluster, before the first round. */
-  warm? (subject: ClusterSubject): Promise<unknown>
-  run (subject: ClusterSubject): Promise<Values>
+  warm?(subject: ClusterSubject): Promise<unknown>
+  run(subject: ClusterSubject): Promise<Values>
 }
 
 const argument = (name: string): string | undefined => {
@@ -64,25 +67,71 @@ const produceSettings = { partitions: 6, valueBytes: 1024, messages: size(1_000_
 const rows: readonly Row[] = [
   {
     name: 'produce',
-    contestants: [{ server: 'ringmq', flush: 'os' }, ours, { server: 'kafka', flush: 'os' }, { server: 'nats', flush: 'os' }],
+    contestants: [
+      { server: 'ringmq', flush: 'os' },
+      ours,
+      { server: 'kafka', flush: 'os' },
+      { server: 'nats', flush: 'os' }
+    ],
     settings: produceSettings,
     rounds: roundsOf(5),
     // V8 and Java compile what runs often, on threads of their own: both are given the time to finish, which takes Java far longer.
-    warm: async subject => await produceOnce(subject, { ...produceSettings, messages: size(warmMessages[subject.name], 2000) }, false),
+    warm: async subject =>
+      await produceOnce(subject, { ...produceSettings, messages: size(warmMessages[subject.name], 2000) }, false),
     run: async subject => await produceOnce(subject, produceSettings, !smoke)
   },
   failoverRow('kill', oursAndKafka),
   failoverRow('pause', oursAndKafka),
   failoverRow('drop', oursAndKafka),
   failoverRow('graceful', oursAndKafka),
-  { name: 'idle', contestants: oursAndKafka, settings: { partitions: size(1000, 10), seconds: size(60, 2) }, rounds: 1, run: async subject => await idle(subject, size(1000, 10), size(30, 1), size(60, 2)) },
-  { name: 'storm', contestants: oursAndKafka, settings: { partitions: size(900, 9) }, rounds: roundsOf(3), run: async subject => await electionStorm(subject, size(900, 9)) },
-  { name: 'steady', contestants: [ours], settings: { minutes: 10 }, rounds: 1, run: async subject => await steady(subject, 6, smoke ? 0.01 : 10) },
-  { name: 'group-failover', contestants: [ours], settings: { times: size(20, 1) }, rounds: 1, run: async subject => await groupFailover(subject, size(20, 1)) },
-  { name: 'rebalance', contestants: [ours], settings: { partitions: 64, times: size(20, 1) }, rounds: 1, run: async subject => await rebalance(subject, 64, size(20, 1)) },
-  { name: 'idle-groups', contestants: [ours], settings: { groups: size(2000, 50), seconds: size(60, 2) }, rounds: 1, run: async subject => await idleGroups(subject, size(2000, 50), size(60, 2)) }
+  {
+    name: 'idle',
+    contestants: oursAndKafka,
+    settings: { partitions: size(1000, 10), seconds: size(60, 2) },
+    rounds: 1,
+    run: async subject => await idle(subject, size(1000, 10), size(30, 1), size(60, 2))
+  },
+  {
+    name: 'storm',
+    contestants: oursAndKafka,
+    settings: { partitions: size(900, 9) },
+    rounds: roundsOf(3),
+    run: async subject => await electionStorm(subject, size(900, 9))
+  },
+  {
+    name: 'steady',
+    contestants: [ours],
+    settings: { minutes: 10 },
+    rounds: 1,
+    run: async subject => await steady(subject, 6, smoke ? 0.01 : 10)
+  },
+  {
+    name: 'group-failover',
+    contestants: [ours],
+    settings: { times: size(20, 1) },
+    rounds: 1,
+    run: async subject => await groupFailover(subject, size(20, 1))
+  },
+  {
+    name: 'rebalance',
+    contestants: [ours],
+    settings: { partitions: 64, times: size(20, 1) },
+    rounds: 1,
+    run: async subject => await rebalance(subject, 64, size(20, 1))
+  },
+  {
+    name: 'idle-groups',
+    contestants: [ours],
+    settings: { groups: size(2000, 50), seconds: size(60, 2) },
+    rounds: 1,
+    run: async subject => await idleGroups(subject, size(2000, 50), size(60, 2))
+  }
 ]
-for (const name of options.rows) if (!rows.some(row => row.name === name)) throw new Error(`row ${name} is none of ${rows.map(({ name }) => name).join(', ')}`)
+for (const name of options.rows) {
+  if (!rows.some(row => row.name === name)) {
+    throw new Error(`row ${name} is none of ${rows.map(({ name }) => name).join(', ')}`)
+  }
+}
 
 const figures = new Figures(options)
 
@@ -90,9 +139,12 @@ const network = isInside() ? 'namespaces' : 'plain'
 
 async function start ({ server, flush }: Contestant): Promise<ClusterSubject> {
   switch (server) {
-    case 'ringmq': return await startRingmqCluster({ flush, network, root, threads })
-    case 'kafka': return await startKafkaCluster(network)
-    case 'nats': return await startNatsCluster()
+    case 'ringmq':
+      return await startRingmqCluster({ flush, network, root, threads })
+    case 'kafka':
+      return await startKafkaCluster(network)
+    case 'nats':
+      return await startNatsCluster()
   }
 }
 
@@ -109,7 +161,9 @@ async function measure (row: Row, contestant: Contestant): Promise<void> {
         }
         return await row.run(subject)
       })
-      process.stderr.write(`${row.name}: ${contestant.server} ${contestant.flush}, round ${round + 1}: ${JSON.stringify(line.values)}\n`)
+      process.stderr.write(
+        `${row.name}: ${contestant.server} ${contestant.flush}, round ${round + 1}: ${JSON.stringify(line.values)}\n`
+      )
     }
   } finally {
     await subject?.close()
@@ -120,9 +174,15 @@ let failed = 0
 for (const row of rows) {
   if (!wants(options.rows, row.name) || (isInside() && row.inNamespaces !== true)) continue
   if (row.inNamespaces === true && !isInside()) {
-    const result = await enterNamespaces([fileURLToPath(import.meta.url), ...given.slice(1).filter((_, i, all) => all[i] !== '--rows' && all[i - 1] !== '--rows'), '--rows', row.name])
-    if (typeof result === 'string') process.stderr.write(`${row.name}: left out, namespaces are not permitted here (${result})\n`)
-    else if (result !== 0) failed++
+    const result = await enterNamespaces([
+      fileURLToPath(import.meta.url),
+      ...given.slice(1).filter((_, i, all) => all[i] !== '--rows' && all[i - 1] !== '--rows'),
+      '--rows',
+      row.name
+    ])
+    if (typeof result === 'string') {
+      process.stderr.write(`${row.name}: left out, namespaces are not permitted here (${result})\n`)
+    } else if (result !== 0) failed++
     continue
   }
   for (const contestant of row.contestants) {

@@ -12,18 +12,18 @@ export interface ClusterSubject {
   /** HOST:PORT of each, for clients. */
   readonly addresses: readonly string[]
   /** undefined: it is down. */
-  pidOf (index: number): number | undefined
-  kill (index: number): Promise<void>
-  pause (index: number): void
-  resume (index: number): void
+  pidOf(index: number): number | undefined
+  kill(index: number): Promise<void>
+  pause(index: number): void
+  resume(index: number): void
   /** SIGTERM, and waits for its end. */
-  stop (index: number): Promise<void>
+  stop(index: number): Promise<void>
   /** Starts one that is down; resolves when it answers. */
-  start (index: number): Promise<void>
+  start(index: number): Promise<void>
   /** Drops all packets between one and the others until {@link heal}; undefined: not in this network. */
   readonly cutOff: ((index: number) => Promise<void>) | undefined
-  heal (): Promise<void>
-  close (): Promise<void>
+  heal(): Promise<void>
+  close(): Promise<void>
 }
 
 /** Cuts one off from the others, where packets can be dropped. */
@@ -46,11 +46,18 @@ export interface RingmqClusterOptions {
   readonly threads: number
 }
 
-export async function startRingmqCluster ({ flush, network: kind, root, threads }: RingmqClusterOptions): Promise<ClusterSubject> {
+export async function startRingmqCluster (
+  { flush, network: kind, root, threads }: RingmqClusterOptions
+): Promise<ClusterSubject> {
   const folder = dataFolder(`cluster-${flush}`)
   rmSync(folder, { recursive: true, force: true })
   const network = await openNetwork(kind, nodes)
-  const cluster = await Cluster.start({ network, folder, root, flags: ['--log-flush', flush, '--threads', String(threads)] })
+  const cluster = await Cluster.start({
+    network,
+    folder,
+    root,
+    flags: ['--log-flush', flush, '--threads', String(threads)]
+  })
   // The first start of a checkout strips types, and keeps the stripper in memory; what it compiled serves the next.
   for (const { index } of cluster.nodes) {
     await cluster.stop(index)
@@ -64,7 +71,9 @@ export async function startRingmqCluster ({ flush, network: kind, root, threads 
     kill: async index => await cluster.kill(index),
     pause: index => cluster.pause(index),
     resume: index => cluster.resume(index),
-    stop: async index => { await cluster.stop(index) },
+    stop: async index => {
+      await cluster.stop(index)
+    },
     start: async index => await cluster.start(index),
     cutOff: cutterOf(network),
     heal: async () => await network.heal(),
@@ -93,7 +102,11 @@ export interface ClusterCost {
 /** Of servers that ran all the time. */
 export function costSince (before: readonly Cpu[], after: readonly Cpu[]): ClusterCost {
   const each = after.map((cpu, i) => ({ user: cpu.user - before[i]!.user, system: cpu.system - before[i]!.system }))
-  return { user: each.reduce((sum, { user }) => sum + user, 0), system: each.reduce((sum, { system }) => sum + system, 0), byServer: each.map(({ user, system }) => user + system) }
+  return {
+    user: each.reduce((sum, { user }) => sum + user, 0),
+    system: each.reduce((sum, { system }) => sum + system, 0),
+    byServer: each.map(({ user, system }) => user + system)
+  }
 }
 
 /** Resident MiB of each server: now, and at most so far. */
@@ -102,5 +115,8 @@ export function memoryOf (subject: ClusterSubject): { readonly mebibytes: number
     const pid = subject.pidOf(index)
     return pid === undefined ? { rssBytes: 0, peakRssBytes: 0 } : memoryOfProcess(pid)
   })
-  return { mebibytes: all.map(({ rssBytes }) => rssBytes / 2 ** 20), peakMebibytes: all.map(({ peakRssBytes }) => peakRssBytes / 2 ** 20) }
+  return {
+    mebibytes: all.map(({ rssBytes }) => rssBytes / 2 ** 20),
+    peakMebibytes: all.map(({ peakRssBytes }) => peakRssBytes / 2 ** 20)
+  }
 }

@@ -28,7 +28,9 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
   }
   return {
     name: 'beanstalkd',
-    get server () { return beanstalkd.server },
+    get server () {
+      return beanstalkd.server
+    },
     putMessages: 1000,
     putsMax: 4,
     put: async (first, count, dues) => {
@@ -37,7 +39,13 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
       for (let mark = first; mark < first + count; mark++) {
         const seconds = Math.max(0, Math.round((dues[mark]! - now) / 1000))
         dues[mark] = now + 1000 * seconds
-        answers.push(connection.ask(Buffer.from(`put 0 ${seconds} ${ttrSeconds} ${valueBytes}\r\n${String(mark).padStart(8, '0')}`), filler, Buffer.from('\r\n')))
+        answers.push(
+          connection.ask(
+            Buffer.from(`put 0 ${seconds} ${ttrSeconds} ${valueBytes}\r\n${String(mark).padStart(8, '0')}`),
+            filler,
+            Buffer.from('\r\n')
+          )
+        )
       }
       return (await Promise.all(answers)).map(answer => {
         const line = answer.toString('latin1')
@@ -50,7 +58,7 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
         const own = await Pipeline.connect(beanstalkd.port, endOfAnswer)
         taking.push(own)
         const take = async (): Promise<void> => {
-          for (let reserved = own.ask(Buffer.from('reserve\r\n')); ;) {
+          for (let reserved = own.ask(Buffer.from('reserve\r\n'));;) {
             const answer = await reserved
             const valueAt = answer.indexOf(0x0a) + 1
             arrived(Number(answer.toString('latin1', valueAt, valueAt + 8)))
@@ -66,7 +74,10 @@ export async function openBeanstalkd ({ valueBytes }: QueueOptions): Promise<Del
     },
     query: async ids => await countOf(ids, 'stats-job', /state: delayed/),
     cancel: async ids => await countOf(ids, 'delete', /^DELETED/),
-    pending: async () => Number(/current-jobs-delayed: (\d+)/.exec((await connection.ask(Buffer.from('stats\r\n'))).toString('latin1'))![1]),
+    pending: async () =>
+      Number(
+        /current-jobs-delayed: (\d+)/.exec((await connection.ask(Buffer.from('stats\r\n'))).toString('latin1'))![1]
+      ),
     restart: async signal => {
       connection.close()
       await beanstalkd.stop(signal)

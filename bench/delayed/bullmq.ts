@@ -12,26 +12,36 @@ const packages = ['bullmq@6.7.12', 'ioredis@5']
 const folder = join(peersRoot, 'bullmq')
 const workers = 64
 
-interface Job { readonly id: string, readonly data: { readonly mark: number } }
-interface Queue {
-  add (name: string, data: object): Promise<Job>
-  addBulk (jobs: ReadonlyArray<{ name: string, data: object, opts: object }>): Promise<readonly Job[]>
-  getJobState (id: string): Promise<string>
-  remove (id: string): Promise<number>
-  getDelayedCount (): Promise<number>
-  close (): Promise<void>
+interface Job {
+  readonly id: string
+  readonly data: { readonly mark: number }
 }
-interface Worker { waitUntilReady (): Promise<unknown>, close (force?: boolean): Promise<void>, on (event: 'error' | 'completed', listener: (error: Error) => void): void }
+interface Queue {
+  add(name: string, data: object): Promise<Job>
+  addBulk(jobs: ReadonlyArray<{ name: string, data: object, opts: object }>): Promise<readonly Job[]>
+  getJobState(id: string): Promise<string>
+  remove(id: string): Promise<number>
+  getDelayedCount(): Promise<number>
+  close(): Promise<void>
+}
+interface Worker {
+  waitUntilReady(): Promise<unknown>
+  close(force?: boolean): Promise<void>
+  on(event: 'error' | 'completed', listener: (error: Error) => void): void
+}
 interface Library {
-  readonly Queue: new (name: string, options: object) => Queue
-  readonly Worker: new (name: string, handle: (job: Job) => Promise<void>, options: object) => Worker
+  readonly Queue: new(name: string, options: object) => Queue
+  readonly Worker: new(name: string, handle: (job: Job) => Promise<void>, options: object) => Worker
 }
 
 export async function loadBullmq (): Promise<Library> {
   if (!existsSync(join(folder, 'node_modules', 'ioredis'))) {
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(folder, 'package.json'), '{"private":true}')
-    await runProgram('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', ...packages], { withinMs: 300_000, cwd: folder })
+    await runProgram('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', ...packages], {
+      withinMs: 300_000,
+      cwd: folder
+    })
   }
   return createRequire(join(folder, 'package.json'))('bullmq') as Library
 }
@@ -39,36 +49,53 @@ export async function loadBullmq (): Promise<Library> {
 export async function openBullmq ({ valueBytes }: QueueOptions): Promise<DelayedQueue> {
   const { Queue, Worker } = await loadBullmq()
   let redis = await startRedis('os')
-  const optionsOf = (port: number): object => ({ connection: { host: '127.0.0.1', port, maxRetriesPerRequest: null }, defaultJobOptions: { removeOnComplete: true } })
+  const optionsOf = (port: number): object => ({
+    connection: { host: '127.0.0.1', port, maxRetriesPerRequest: null },
+    defaultJobOptions: { removeOnComplete: true }
+  })
   let queue = new Queue('delayed', optionsOf(redis.port))
   let worker: Worker | undefined
   const filler = 'a'.repeat(valueBytes - 20)
   return {
     name: 'bullmq',
-    get server () { return redis.server },
+    get server () {
+      return redis.server
+    },
     putMessages: 500,
     putsMax: 4,
     put: async (first, count, dues) => {
       const now = Date.now()
       const jobs = await queue.addBulk(Array.from({ length: count }, (_, i) => {
         const mark = first + i
-        return { name: 'm', data: { mark, filler }, opts: { timestamp: now, delay: Math.max(0, Math.round(dues[mark]! - now)) } }
+        return {
+          name: 'm',
+          data: { mark, filler },
+          opts: { timestamp: now, delay: Math.max(0, Math.round(dues[mark]! - now)) }
+        }
       }))
       return jobs.map(({ id }) => id)
     },
     consume: async arrived => {
-      worker = new Worker('delayed', async ({ data }) => arrived(data.mark), { ...optionsOf(redis.port), concurrency: workers })
+      worker = new Worker('delayed', async ({ data }) => arrived(data.mark), {
+        ...optionsOf(redis.port),
+        concurrency: workers
+      })
       worker.on('error', () => {})
       await worker.waitUntilReady()
     },
-    query: async ids => (await Promise.all(ids.map(async id => await queue.getJobState(String(id))))).filter(state => state === 'delayed').length,
-    cancel: async ids => (await Promise.all(ids.map(async id => await queue.remove(String(id))))).filter(removed => removed === 1).length,
+    query: async ids =>
+      (await Promise.all(ids.map(async id => await queue.getJobState(String(id))))).filter(state => state === 'delayed')
+        .length,
+    cancel: async ids =>
+      (await Promise.all(ids.map(async id => await queue.remove(String(id))))).filter(removed => removed === 1).length,
     pending: async () => await queue.getDelayedCount(),
     restart: async signal => {
       await queue.close()
       await redis.stop(signal)
       redis = await startRedis('os', true)
-      while (!(await redisCall(redis.port, 'DBSIZE')).startsWith(':')) await new Promise(resolve => setTimeout(resolve, 10))
+      while (!(await redisCall(redis.port, 'DBSIZE')).startsWith(':')) {
+        await new Promise(resolve => setTimeout(resolve, 10))
+      }
       queue = new Queue('delayed', optionsOf(redis.port))
     },
     stop: async () => {

@@ -5,7 +5,10 @@ import { connect, type Socket } from 'node:net'
 /** Returns where the answer ends that begins at `at`; -1: its end is not here yet. */
 export type EndOfAnswer = (bytes: Buffer, at: number) => number
 
-interface Waiting { readonly resolve: (answer: Buffer) => void, readonly reject: (error: Error) => void }
+interface Waiting {
+  readonly resolve: (answer: Buffer) => void
+  readonly reject: (error: Error) => void
+}
 
 export class Pipeline {
   readonly #socket: Socket
@@ -43,13 +46,17 @@ export class Pipeline {
     })
   }
 
-  close (): void { this.#socket.destroy() }
+  close (): void {
+    this.#socket.destroy()
+  }
 
   #received (bytes: Buffer): void {
     this.#chunks.push(bytes)
     const all = this.#chunks.length === 1 ? bytes : Buffer.concat(this.#chunks)
     let at = 0
-    for (let end: number; at < all.length && (end = this.#endOf(all, at)) !== -1; at = end) this.#waiting[this.#answered++]!.resolve(all.subarray(at, end))
+    for (let end: number; at < all.length && (end = this.#endOf(all, at)) !== -1; at = end) {
+      this.#waiting[this.#answered++]!.resolve(all.subarray(at, end))
+    }
     this.#chunks = at === all.length ? [] : [all.subarray(at)]
     if (this.#answered < 4096) return
     this.#waiting = this.#waiting.slice(this.#answered)

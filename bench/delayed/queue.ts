@@ -26,18 +26,18 @@ export interface DelayedQueue {
    * cannot be told the exact time sets it to what it was told.
    * @returns their ids, once they are stored
    */
-  put (first: number, count: number, dues: Float64Array): Promise<readonly MessageId[]>
+  put(first: number, count: number, dues: Float64Array): Promise<readonly MessageId[]>
   /** Takes messages as soon as they are delivered, until the queue is stopped. */
-  consume (arrived: (mark: number) => void): Promise<void>
+  consume(arrived: (mark: number) => void): Promise<void>
   /** @returns how many of them wait for their time */
-  query (ids: readonly MessageId[]): Promise<number>
+  query(ids: readonly MessageId[]): Promise<number>
   /** @returns how many of them are cancelled now */
-  cancel (ids: readonly MessageId[]): Promise<number>
+  cancel(ids: readonly MessageId[]): Promise<number>
   /** How many messages wait for their time. */
-  pending (): Promise<number>
+  pending(): Promise<number>
   /** Ends the server and starts it again on what it has stored. Nobody consumes. */
-  restart (signal: NodeJS.Signals): Promise<void>
-  stop (): Promise<void>
+  restart(signal: NodeJS.Signals): Promise<void>
+  stop(): Promise<void>
 }
 
 /** Runs `count` jobs, at most `most` at a time. */

@@ -13,7 +13,9 @@ export class DelayedBatch {
   constructor (count: number, valueBytes: number) {
     const now = Date.now()
     const writer = new Writer(batchField.records + count * (valueBytes + 64))
-    writer.int64(0).int32(0).int32(0).int8(2).int32(0).int16(0).int32(count - 1).int64(now).int64(now).int64(-1).int16(-1).int32(-1).int32(count)
+    writer.int64(0).int32(0).int32(0).int8(2).int32(0).int16(0).int32(count - 1).int64(now).int64(now).int64(-1).int16(
+      -1
+    ).int32(-1).int32(count)
     const value = Buffer.alloc(valueBytes, 0x61)
     for (let index = 0; index < count; index++) {
       const head = new Writer(32).int8(0).varint(0).varint(index).varint(-1).varint(valueBytes)
@@ -43,7 +45,8 @@ export function marksIn (bytes: Buffer, offset: number, visit: (mark: number) =>
   for (let at = 0; bytes.length - at >= batchField.records;) {
     const end = at + 12 + bytes.readInt32BE(at + batchField.length)
     if (end > bytes.length) break
-    next = bytes.readInt32BE(at) * 2 ** 32 + bytes.readUInt32BE(at + 4) + bytes.readInt32BE(at + batchField.lastOffsetDelta) + 1
+    next = bytes.readInt32BE(at) * 2 ** 32 + bytes.readUInt32BE(at + 4) +
+      bytes.readInt32BE(at + batchField.lastOffsetDelta) + 1
     const isControl = (bytes.readInt16BE(at + batchField.attributes) & 0x20) !== 0
     for (let record = isControl ? end : at + batchField.records; record < end;) {
       const length = zigzag(bytes, record)
@@ -67,7 +70,7 @@ let position = 0
 /** Reads a varint; {@link position} is behind it. */
 function zigzag (bytes: Buffer, at: number): number {
   let raw = 0
-  for (let shift = 0; ; shift += 7) {
+  for (let shift = 0;; shift += 7) {
     const byte = bytes[at++]!
     raw |= (byte & 0x7f) << shift
     if (byte < 0x80) break

@@ -16,7 +16,10 @@ const endOfAnswer = (bytes: Buffer, at: number): number => {
   return end > bytes.length ? -1 : end
 }
 
-export async function openRingmq ({ valueBytes, partitions }: QueueOptions, nodeOptions: string | undefined): Promise<DelayedQueue> {
+export async function openRingmq (
+  { valueBytes, partitions }: QueueOptions,
+  nodeOptions: string | undefined
+): Promise<DelayedQueue> {
   const env = nodeOptions === undefined ? {} : { env: { NODE_OPTIONS: nodeOptions } }
   let subject = await startRingmq({ flush: 'os', ...env })
   const setUp = await Client.connect(subject.port)
@@ -38,8 +41,12 @@ export async function openRingmq ({ valueBytes, partitions }: QueueOptions, node
   }
   return {
     name: 'ringmq',
-    get port () { return subject.port },
-    get server () { return subject.server },
+    get port () {
+      return subject.port
+    },
+    get server () {
+      return subject.server
+    },
     putMessages: 500,
     putsMax: 8,
     put: async (first, count, dues) => {
@@ -58,8 +65,12 @@ export async function openRingmq ({ valueBytes, partitions }: QueueOptions, node
       const offsets = new Array<number>(partitions).fill(0)
       const take = async (): Promise<void> => {
         for (;;) {
-          const answer = await fetcher.fetch(fetchRequest(topic, offsets.map((offset, partition) => ({ partition, offset })), fetchBytes, 500))
-          forRecords(answer, (partition, records) => { offsets[partition] = marksIn(records, offsets[partition]!, arrived) })
+          const answer = await fetcher.fetch(
+            fetchRequest(topic, offsets.map((offset, partition) => ({ partition, offset })), fetchBytes, 500)
+          )
+          forRecords(answer, (partition, records) => {
+            offsets[partition] = marksIn(records, offsets[partition]!, arrived)
+          })
         }
       }
       // It ends with its connection.
@@ -68,7 +79,12 @@ export async function openRingmq ({ valueBytes, partitions }: QueueOptions, node
     query: async ids => await countOf(ids, 'query', 'waiting'),
     cancel: async ids => await countOf(ids, 'cancel', 'cancelled'),
     pending: async () => {
-      const counts = await Promise.all(Array.from({ length: partitions }, async (_, partition) => pendingIn(await connection.ask(totalsRequest(topic, partition)), topic)))
+      const counts = await Promise.all(
+        Array.from(
+          { length: partitions },
+          async (_, partition) => pendingIn(await connection.ask(totalsRequest(topic, partition)), topic)
+        )
+      )
       return counts.reduce((sum, count) => sum + count, 0)
     },
     restart: async signal => {

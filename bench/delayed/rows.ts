@@ -13,7 +13,7 @@ export interface Row {
   /** Messages, and less where a server would take minutes. */
   readonly messages: number
   readonly fewer?: Partial<Record<ServerName, number>>
-  run (queue: DelayedQueue, messages: number): Promise<Values>
+  run(queue: DelayedQueue, messages: number): Promise<Values>
 }
 
 const hourMs = 3_600_000
@@ -29,7 +29,9 @@ class Arrivals {
   lastMs = 0
   readonly #doubled: number[] = []
 
-  constructor (messages: number) { this.at = new Float64Array(messages) }
+  constructor (messages: number) {
+    this.at = new Float64Array(messages)
+  }
 
   readonly arrived = (mark: number): void => {
     if (this.at[mark] !== 0) this.#doubled.push(mark)
@@ -41,7 +43,9 @@ class Arrivals {
   async all (messages = this.at.length): Promise<void> {
     const deadline = performance.now() + 1000 * secondsMax
     while (this.count < messages && performance.now() < deadline) await sleep(5)
-    if (this.count !== messages || this.#doubled.length > 0) throw new Error(`${this.count} of ${messages} messages came, ${this.#doubled.length} of them again`)
+    if (this.count !== messages || this.#doubled.length > 0) {
+      throw new Error(`${this.count} of ${messages} messages came, ${this.#doubled.length} of them again`)
+    }
   }
 }
 
@@ -91,7 +95,9 @@ function lateness (messages: number, perSecond: number): Row {
         await arrivals.all(first + messages)
       }
       await send(0)
-      const cpuSeconds = await cpuSecondsOf(queue, async () => { await send(messages) })
+      const cpuSeconds = await cpuSecondsOf(queue, async () => {
+        await send(messages)
+      })
       const late = arrivals.at.map((at, mark) => at - dues[mark]!).subarray(messages)
       const early = late.filter(ms => ms < 0).length
       const { p50, p99 } = percentiles(late)
@@ -122,7 +128,9 @@ const pending: Row = {
       for (;;) {
         const count = await queue.pending().catch(() => -1)
         if (count === messages + warmUp) return (performance.now() - started) / 1000
-        if (performance.now() - started > 1000 * secondsMax) throw new Error(`${count} of ${messages + warmUp} messages are pending after a restart`)
+        if (performance.now() - started > 1000 * secondsMax) {
+          throw new Error(`${count} of ${messages + warmUp} messages are pending after a restart`)
+        }
         await sleep(10)
       }
     }
@@ -130,7 +138,11 @@ const pending: Row = {
     const killedSeconds = await restart('SIGKILL')
     const stoppedSeconds = await restart('SIGTERM')
     return {
-      'bytes a message': (after - before) / messages, 'RSS MiB': after / 2 ** 20, 'restart after kill -9 s': killedSeconds, 'restart s': stoppedSeconds, 'RSS after it MiB': await rssOf() / 2 ** 20
+      'bytes a message': (after - before) / messages,
+      'RSS MiB': after / 2 ** 20,
+      'restart after kill -9 s': killedSeconds,
+      'restart s': stoppedSeconds,
+      'RSS after it MiB': await rssOf() / 2 ** 20
     }
   }
 }
@@ -143,8 +155,13 @@ const put: Row = {
     const dues = new Float64Array(messages).fill(Date.now() + hourMs)
     await putAll(queue, Math.ceil(messages / 5), dues)
     const started = performance.now()
-    const cpuSeconds = await cpuSecondsOf(queue, async () => { await putAll(queue, messages, dues) })
-    return { 'messages/s': messages / (performance.now() - started) * 1000, 'CPU µs a message': cpuSeconds / messages * 1e6 }
+    const cpuSeconds = await cpuSecondsOf(queue, async () => {
+      await putAll(queue, messages, dues)
+    })
+    return {
+      'messages/s': messages / (performance.now() - started) * 1000,
+      'CPU µs a message': cpuSeconds / messages * 1e6
+    }
   }
 }
 
@@ -169,8 +186,13 @@ function asking (action: 'query' | 'cancel'): Row {
       }
       await run(ids.slice(messages))
       const started = performance.now()
-      const cpuSeconds = await cpuSecondsOf(queue, async () => { await run(ids.slice(0, messages)) })
-      return { 'messages/s': messages / (performance.now() - started) * 1000, 'CPU µs a message': cpuSeconds / messages * 1e6 }
+      const cpuSeconds = await cpuSecondsOf(queue, async () => {
+        await run(ids.slice(0, messages))
+      })
+      return {
+        'messages/s': messages / (performance.now() - started) * 1000,
+        'CPU µs a message': cpuSeconds / messages * 1e6
+      }
     }
   }
 }
@@ -191,7 +213,8 @@ function burst (name: string, isScattered: boolean): Row {
       const sample = Math.ceil(messages / 10)
       const started = performance.now()
       await putAll(queue, sample, new Float64Array(sample).fill(Date.now() + hourMs))
-      const dueMs = Math.ceil((Date.now() + 10_000 + 2 * (performance.now() - started) * messages / sample) / 1000) * 1000
+      const dueMs = Math.ceil((Date.now() + 10_000 + 2 * (performance.now() - started) * messages / sample) / 1000) *
+        1000
       const dues = new Float64Array(messages)
       // A step that shares no factor with the number of messages meets each of them once.
       const step = isScattered ? 611_953 : 1
@@ -210,7 +233,9 @@ function burst (name: string, isScattered: boolean): Row {
       return {
         'delivered after s': (arrivals.lastMs - dueMs) / 1000,
         'CPU-s': cpuSeconds,
-        ...besideBefore === undefined ? {} : { 'p99 of another topic before ms': besideBefore, 'p99 of another topic meanwhile ms': besideMeanwhile! }
+        ...besideBefore === undefined
+          ? {}
+          : { 'p99 of another topic before ms': besideBefore, 'p99 of another topic meanwhile ms': besideMeanwhile! }
       }
     }
   }
@@ -220,11 +245,25 @@ function burst (name: string, isScattered: boolean): Row {
 async function besideLatency (queue: DelayedQueue, topic: string): Promise<number | undefined> {
   if (queue.port === undefined) return undefined
   const { latencyMs } = await runLoad({
-    load: 'latency', port: queue.port, serverPid: queue.server.pid, topic, valueBytes: 1024, perSecond: besidePerSecond, warmupMessages: besidePerSecond, messages: besideSeconds * besidePerSecond
+    load: 'latency',
+    port: queue.port,
+    serverPid: queue.server.pid,
+    topic,
+    valueBytes: 1024,
+    perSecond: besidePerSecond,
+    warmupMessages: besidePerSecond,
+    messages: besideSeconds * besidePerSecond
   })
   return latencyMs?.p99
 }
 
 export const rows: readonly Row[] = [
-  lateness(10_000, 1000), lateness(100_000, 5000), pending, put, asking('query'), asking('cancel'), burst('burst', false), burst('burst-scattered', true)
+  lateness(10_000, 1000),
+  lateness(100_000, 5000),
+  pending,
+  put,
+  asking('query'),
+  asking('cancel'),
+  burst('burst', false),
+  burst('burst-scattered', true)
 ]

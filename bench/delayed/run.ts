@@ -21,14 +21,21 @@ const partitions = Number(argument('--partitions') ?? 16)
 const nodeOptions = argument('--node-options')
 const options = benchOptions([...process.argv.slice(2), ...process.argv.includes('--rounds') ? [] : ['--rounds', '1']])
 if (!(share > 0 && share <= 10)) throw new Error('--share: expected more than 0, and at most 10')
-for (const name of options.rows) if (!rows.some(row => row.name === name)) throw new Error(`row ${name} is none of ${rows.map(({ name }) => name).join(', ')}`)
+for (const name of options.rows) {
+  if (!rows.some(row => row.name === name)) {
+    throw new Error(`row ${name} is none of ${rows.map(({ name }) => name).join(', ')}`)
+  }
+}
 
 async function open (server: ServerName): Promise<DelayedQueue> {
   const settings: QueueOptions = { valueBytes: 1024, partitions }
   switch (server) {
-    case 'ringmq': return await openRingmq(settings, nodeOptions)
-    case 'beanstalkd': return await openBeanstalkd(settings)
-    case 'bullmq': return await openBullmq(settings)
+    case 'ringmq':
+      return await openRingmq(settings, nodeOptions)
+    case 'beanstalkd':
+      return await openBeanstalkd(settings)
+    case 'bullmq':
+      return await openBullmq(settings)
   }
 }
 
@@ -37,7 +44,19 @@ async function measure (row: Row, server: ServerName, round: number): Promise<vo
   const queue = await open(server)
   try {
     const values = await row.run(queue, messages)
-    console.log(JSON.stringify({ row: row.name, server, messages, ...server === 'ringmq' ? { partitions } : {}, round, values, commit: currentCommit(), machine: `${cpus()[0]?.model ?? 'unknown'} x${availableParallelism()}`, time: new Date().toISOString() }))
+    console.log(
+      JSON.stringify({
+        row: row.name,
+        server,
+        messages,
+        ...server === 'ringmq' ? { partitions } : {},
+        round,
+        values,
+        commit: currentCommit(),
+        machine: `${cpus()[0]?.model ?? 'unknown'} x${availableParallelism()}`,
+        time: new Date().toISOString()
+      })
+    )
   } finally {
     await queue.stop()
   }

@@ -19,9 +19,9 @@ export interface AppendProtocol {
   /** How many requests the server asked to send again; they are not, and do not count as done. */
   readonly refused?: number
   /** Prepares frame `index` to be sent as this connection's request number `sequence`. */
-  stamp (index: number, sequence: number): void
+  stamp(index: number, sequence: number): void
   /** Checks the answer at `at`; returns where it ends, or -1 when more bytes are needed. @throws when it is not the right one */
-  parse (bytes: Buffer, at: number, end: number): number
+  parse(bytes: Buffer, at: number, end: number): number
 }
 
 export interface AppendLoad {
@@ -63,12 +63,21 @@ class Phase {
     this.left = requests
     this.latencies = new Float64Array(requests)
     this.deadline = performance.now() + secondsMax * 1000
-    this.finished = new Promise((resolve, reject) => { this.#resolve = resolve; this.#reject = reject })
+    this.finished = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
   }
 
-  answered (latencyMs: number): void { this.latencies[this.done++] = latencyMs }
-  end (): void { this.#resolve() }
-  fail (error: Error): void { this.#reject(error) }
+  answered (latencyMs: number): void {
+    this.latencies[this.done++] = latencyMs
+  }
+  end (): void {
+    this.#resolve()
+  }
+  fail (error: Error): void {
+    this.#reject(error)
+  }
 }
 
 class Connection {
@@ -87,7 +96,9 @@ class Connection {
     this.#sentAt = new Float64Array(protocol.frameCount)
     let greeted = protocol.greeting === undefined
     let resolveConnected: () => void
-    this.connected = new Promise(resolve => { resolveConnected = resolve })
+    this.connected = new Promise(resolve => {
+      resolveConnected = resolve
+    })
     this.#socket = connect({
       port: protocol.port ?? load.port,
       host: '127.0.0.1',
@@ -96,7 +107,10 @@ class Connection {
         buffer: shared,
         callback: bytes => {
           if (greeted) this.#received(bytes)
-          else { greeted = true; resolveConnected() }
+          else {
+            greeted = true
+            resolveConnected()
+          }
           return true
         }
       }
@@ -181,9 +195,16 @@ export async function runAppends (load: AppendLoad, protocols: readonly AppendPr
     const refusals = (): number => protocols.reduce((sum, protocol) => sum + (protocol.refused ?? 0), 0)
     const refusedBefore = refusals()
     let phase!: Phase
-    const observed = await observe(load.serverPid, async () => { phase = await run(load) })
+    const observed = await observe(load.serverPid, async () => {
+      phase = await run(load)
+    })
     const refused = refusals() - refusedBefore
-    return { ...observed, requests: phase.done - refused, refused, latencyMs: percentiles(phase.latencies.subarray(0, phase.done)) }
+    return {
+      ...observed,
+      requests: phase.done - refused,
+      refused,
+      latencyMs: percentiles(phase.latencies.subarray(0, phase.done))
+    }
   } finally {
     for (const connection of connections) connection.close()
   }

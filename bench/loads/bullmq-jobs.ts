@@ -3,9 +3,14 @@ import { loadBullmq } from '../delayed/bullmq.ts'
 import type { JobLoad } from './jobs.ts'
 import { type Observed, observe } from './observe.ts'
 
-export async function runBullmqJobs ({ port, serverPid, work, connections, jobs, valueBytes }: JobLoad): Promise<Observed> {
+export async function runBullmqJobs (
+  { port, serverPid, work, connections, jobs, valueBytes }: JobLoad
+): Promise<Observed> {
   const { Queue, Worker } = await loadBullmq()
-  const options = { connection: { host: '127.0.0.1', port, maxRetriesPerRequest: null }, defaultJobOptions: { removeOnComplete: true } }
+  const options = {
+    connection: { host: '127.0.0.1', port, maxRetriesPerRequest: null },
+    defaultJobOptions: { removeOnComplete: true }
+  }
   const queue = new Queue('jobs', options)
   const filler = 'a'.repeat(valueBytes - '{"mark":12345,"filler":""}'.length)
   let left = jobs
@@ -21,13 +26,20 @@ export async function runBullmqJobs ({ port, serverPid, work, connections, jobs,
     }, { ...options, concurrency: connections })
     worker.on('error', reject)
     // A job is done when its worker has said so.
-    worker.on('completed', () => { if (taken.size === jobs) resolve() })
+    worker.on('completed', () => {
+      if (taken.size === jobs) resolve()
+    })
     await promise
     await worker.close()
   }
   try {
     return await observe(serverPid, async () => {
-      await Promise.all([...work === 'take' ? [] : Array.from({ length: connections }, put), ...work === 'put' ? [] : [take()]])
+      await Promise.all([
+        ...work === 'take' ? [] : Array.from({ length: connections }, put),
+        ...work === 'put' ? [] : [take()]
+      ])
     })
-  } finally { await queue.close() }
+  } finally {
+    await queue.close()
+  }
 }

@@ -2,7 +2,15 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import {
-  apiVersionsRequest, createTopicRequest, deleteTopicRequest, findCoordinatorRequest, listOffsetsRequest, metadataRequest, offsetFetchRequest, Reader, topicSettingRequest
+  apiVersionsRequest,
+  createTopicRequest,
+  deleteTopicRequest,
+  findCoordinatorRequest,
+  listOffsetsRequest,
+  metadataRequest,
+  offsetFetchRequest,
+  Reader,
+  topicSettingRequest
 } from '../wire.ts'
 
 export class Client {
@@ -41,7 +49,10 @@ export class Client {
         this.#resolve = resolve
         this.#reject = reject
         // Its answer may still come and would be taken for the next one's: the connection is of no use any more.
-        timer = setTimeout(() => { reject(new Error('no answer within 40 s')); this.#socket.destroy() }, 40_000)
+        timer = setTimeout(() => {
+          reject(new Error('no answer within 40 s'))
+          this.#socket.destroy()
+        }, 40_000)
         this.#socket.write(frame)
       })
     } finally {
@@ -50,18 +61,29 @@ export class Client {
     }
   }
 
-  close (): void { this.#socket.destroy() }
+  close (): void {
+    this.#socket.destroy()
+  }
 
   /** Whether it answers ApiVersions and Metadata without an error: then a client can work. */
   async ready (): Promise<boolean> {
     if ((await this.call(apiVersionsRequest())).int16() !== 0) return false
     const metadata = await this.call(metadataRequest([]))
     metadata.int32()
-    return metadata.list(() => { metadata.int32(); metadata.string(); metadata.int32(); metadata.string() }).length > 0
+    return metadata.list(() => {
+      metadata.int32()
+      metadata.string()
+      metadata.int32()
+      metadata.string()
+    }).length > 0
   }
 
   /** Creates a topic and waits until each partition has a leader; one that is there already is left as it is. */
-  async createTopic (topic: string, partitions: number, settings: Readonly<Record<string, string>> = {}): Promise<void> {
+  async createTopic (
+    topic: string,
+    partitions: number,
+    settings: Readonly<Record<string, string>> = {}
+  ): Promise<void> {
     const created = await this.call(createTopicRequest(topic, partitions, settings))
     created.int32()
     created.list(() => {
@@ -72,7 +94,10 @@ export class Client {
     })
     for (let attempt = 0; attempt < 500; attempt++) {
       // A leader that is named may still be taking over: it is there when it tells its offsets.
-      if (Object.keys(await this.leaderPorts(topic)).length === partitions && await this.offsets(topic, partitions, -1).then(() => true, () => false)) return
+      if (
+        Object.keys(await this.leaderPorts(topic)).length === partitions &&
+        await this.offsets(topic, partitions, -1).then(() => true, () => false)
+      ) return
       await new Promise(resolve => setTimeout(resolve, 20))
     }
     throw new Error(`topic ${topic} has no leaders after 10 s`)
@@ -114,7 +139,9 @@ export class Client {
 
   /** The start (-2) or end (-1) offsets of partitions 0 to `partitions` - 1. */
   async offsets (topic: string, partitions: number, timestamp: -1 | -2): Promise<number[]> {
-    const reader = await this.call(listOffsetsRequest(topic, Array.from({ length: partitions }, (_, index) => index), timestamp))
+    const reader = await this.call(
+      listOffsetsRequest(topic, Array.from({ length: partitions }, (_, index) => index), timestamp)
+    )
     const offsets: number[] = []
     reader.list(() => {
       reader.string()
@@ -142,7 +169,7 @@ export class Client {
   /** Waits until the groups' coordinator answers: the first who asks for one has its topic made. */
   async groupsReady (groupIds: readonly string[], topic: string): Promise<void> {
     for (const groupId of groupIds) {
-      for (let attempt = 0; ; attempt++) {
+      for (let attempt = 0;; attempt++) {
         const found = await this.call(findCoordinatorRequest(groupId))
         found.int32()
         if (found.int16() === 0 && await this.committedOffset(groupId, topic).then(() => true, () => false)) break
@@ -154,7 +181,7 @@ export class Client {
 
   /** As {@link groupsReady}, for the coordinator of a transactional id. */
   async transactionsReady (transactionalId: string): Promise<void> {
-    for (let attempt = 0; ; attempt++) {
+    for (let attempt = 0;; attempt++) {
       const found = await this.call(findCoordinatorRequest(transactionalId, 'transaction'))
       found.int32()
       if (found.int16() === 0) return

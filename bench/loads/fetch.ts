@@ -43,7 +43,9 @@ export function walkBatches (bytes: Buffer, offset: number, visit?: (at: number)
     if (end > bytes.length) break
     const baseOffset = bytes.readInt32BE(at) * 2 ** 32 + bytes.readUInt32BE(at + 4)
     const after = baseOffset + bytes.readInt32BE(at + batchField.lastOffsetDelta) + 1
-    if (baseOffset > next || (baseOffset < next && at > 0)) throw new Error(`a batch at offset ${baseOffset}, expected ${next}`)
+    if (baseOffset > next || (baseOffset < next && at > 0)) {
+      throw new Error(`a batch at offset ${baseOffset}, expected ${next}`)
+    }
     if (!crcFits(bytes.subarray(at, end))) throw new Error(`the batch at offset ${baseOffset} has a wrong CRC`)
     next = Math.max(next, after)
     visit?.(at)
@@ -66,7 +68,13 @@ export class Fetcher {
       host: '127.0.0.1',
       noDelay: true,
       // Answers are received right where they are looked at.
-      onread: { buffer: () => this.#answer.subarray(this.#end), callback: bytes => { this.#received(bytes); return true } }
+      onread: {
+        buffer: () => this.#answer.subarray(this.#end),
+        callback: bytes => {
+          this.#received(bytes)
+          return true
+        }
+      }
     }, connected)
     this.#socket.on('error', error => this.#reject?.(error))
     this.#socket.on('close', () => this.#reject?.(new Error('the server closed a connection')))
@@ -128,11 +136,19 @@ export function forRecords (answer: Buffer, visit: (partition: number, records: 
   }
 }
 
-async function readAll (load: FetchLoad, fetcher: Fetcher, partitions: readonly number[], deadline: number, latencies: number[]): Promise<number> {
+async function readAll (
+  load: FetchLoad,
+  fetcher: Fetcher,
+  partitions: readonly number[],
+  deadline: number,
+  latencies: number[]
+): Promise<number> {
   const next = new Map(partitions.map(partition => [partition, load.startOffsets[partition]!]))
   let messages = 0
   while (performance.now() < deadline) {
-    const parts = [...next].filter(([partition, offset]) => offset < load.endOffsets[partition]!).map(([partition, offset]) => ({ partition, offset }))
+    const parts = [...next].filter(([partition, offset]) => offset < load.endOffsets[partition]!).map((
+      [partition, offset]
+    ) => ({ partition, offset }))
     if (parts.length === 0) return messages
     const sent = performance.now()
     const answer = await fetcher.fetch(fetchRequest(load.topic, parts, load.maxBytes, 500))
@@ -150,14 +166,19 @@ async function readAll (load: FetchLoad, fetcher: Fetcher, partitions: readonly 
 /** One unmeasured pass, then `passes` measured ones. @throws when records are missing, doubled or damaged */
 export async function runFetches (load: FetchLoad): Promise<FetchOutcome> {
   const deadline = performance.now() + load.secondsMax * 1000
-  const dealt = Array.from({ length: load.connections }, (_, index) => load.endOffsets.flatMap((_, partition) => partition % load.connections === index ? [partition] : []))
+  const dealt = Array.from(
+    { length: load.connections },
+    (_, index) => load.endOffsets.flatMap((_, partition) => partition % load.connections === index ? [partition] : [])
+  )
   const fetchers = await Promise.all(dealt.map(async partitions => {
     const [port, ...others] = new Set(partitions.map(partition => load.leaderPorts[partition]!))
     return await Fetcher.connect(port === undefined || others.length > 0 ? load.port : port)
   }))
   const latencies: number[] = []
   const pass = async (): Promise<number> => {
-    const counts = await Promise.all(fetchers.map(async (fetcher, index) => await readAll(load, fetcher, dealt[index]!, deadline, latencies)))
+    const counts = await Promise.all(
+      fetchers.map(async (fetcher, index) => await readAll(load, fetcher, dealt[index]!, deadline, latencies))
+    )
     return counts.reduce((sum, count) => sum + count, 0)
   }
   try {

@@ -8,7 +8,15 @@ import type { AppendProtocol } from './append.ts'
 /** The bench gives these to the server that it starts on the loopback. */
 export const iggyUser = { name: 'bench', password: 'bench-password' } as const
 
-const command = { ping: 1, login: 38, sendMessages: 101, createStream: 202, deleteStream: 203, getTopic: 300, createTopic: 302 } as const
+const command = {
+  ping: 1,
+  login: 38,
+  sendMessages: 101,
+  createStream: 202,
+  deleteStream: 203,
+  getTopic: 300,
+  createTopic: 302
+} as const
 const answerHeadBytes = 8
 const indexEntryBytes = 16
 const messageField = { id: 8, payloadLength: 52, payload: 64 } as const
@@ -43,7 +51,13 @@ async function call (port: number, frame: Buffer): Promise<Buffer> {
   for await (const bytes of socket) {
     received = Buffer.concat([received, bytes as Buffer])
     if (received.length < answerHeadBytes || received.length < answerHeadBytes + received.readUInt32LE(4)) continue
-    if (received.readUInt32LE(0) !== 0) throw new Error(`Iggy: command ${loggedIn ? frame.readUInt32LE(4) : command.login} failed with status ${received.readUInt32LE(0)}`)
+    if (received.readUInt32LE(0) !== 0) {
+      throw new Error(
+        `Iggy: command ${loggedIn ? frame.readUInt32LE(4) : command.login} failed with status ${
+          received.readUInt32LE(0)
+        }`
+      )
+    }
     if (loggedIn) return received.subarray(answerHeadBytes)
     loggedIn = true
     received = Buffer.alloc(0)
@@ -66,12 +80,17 @@ export interface IggyTopic {
 export async function createIggyTopic (port: number, topic: string): Promise<IggyTopic> {
   const streamId = (await call(port, request(command.createStream, name(topic)))).readUInt32LE(0)
   // One partition, no compression, the server's defaults for expiry and size, one copy.
-  const created = await call(port, request(command.createTopic, byName(topic), uint32(1), Buffer.of(1), Buffer.alloc(16), Buffer.of(1), name(topic)))
+  const created = await call(
+    port,
+    request(command.createTopic, byName(topic), uint32(1), Buffer.of(1), Buffer.alloc(16), Buffer.of(1), name(topic))
+  )
   return { streamId, topicId: created.readUInt32LE(0) }
 }
 
 export async function countIggyMessages (port: number, { streamId, topicId }: IggyTopic): Promise<number> {
-  return Number((await call(port, request(command.getTopic, byNumber(streamId), byNumber(topicId)))).readBigUInt64LE(messageCountAt))
+  return Number(
+    (await call(port, request(command.getTopic, byNumber(streamId), byNumber(topicId)))).readBigUInt64LE(messageCountAt)
+  )
 }
 
 export async function deleteIggyTopic (port: number, { streamId }: IggyTopic): Promise<void> {

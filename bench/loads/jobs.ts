@@ -56,7 +56,9 @@ class Jobs {
     this.#taken[number] = 1
   }
 
-  fail (error: Error): void { this.#reject(error) }
+  fail (error: Error): void {
+    this.#reject(error)
+  }
 }
 
 class Connection {
@@ -76,7 +78,18 @@ class Connection {
     const line = `put 1024 0 600 ${valueBytes}\r\n`
     this.#numberAt = line.length
     this.#put = Buffer.from(`${line}${'0'.repeat(valueBytes)}\r\n`)
-    this.#socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: { buffer: shared, callback: bytes => { this.#received(bytes); return true } } })
+    this.#socket = connect({
+      port,
+      host: '127.0.0.1',
+      noDelay: true,
+      onread: {
+        buffer: shared,
+        callback: bytes => {
+          this.#received(bytes)
+          return true
+        }
+      }
+    })
     this.#socket.on('error', error => jobs.fail(error))
     this.#socket.on('close', () => jobs.fail(new Error('the server closed a connection')))
     this.connected = new Promise(resolve => this.#socket.once('connect', resolve))
@@ -87,23 +100,35 @@ class Connection {
     const number = this.#jobs.next()
     if (number === -1) return
     this.#step = 0
-    if (this.#commands[0] === 'put') this.#put.write(String(number).padStart(numberBytes, '0'), this.#numberAt, 'latin1')
+    if (this.#commands[0] === 'put') {
+      this.#put.write(String(number).padStart(numberBytes, '0'), this.#numberAt, 'latin1')
+    }
     this.#send(0)
   }
 
-  close (): void { this.#socket.destroy() }
+  close (): void {
+    this.#socket.destroy()
+  }
 
   /** @param id  of the job that is to be deleted */
   #send (id: number): void {
     switch (this.#commands[this.#step]!) {
-      case 'put': this.#socket.write(this.#put); break
-      case 'reserve': this.#socket.write('reserve\r\n', 'latin1'); break
-      case 'delete': this.#socket.write(`delete ${id}\r\n`, 'latin1'); break
+      case 'put':
+        this.#socket.write(this.#put)
+        break
+      case 'reserve':
+        this.#socket.write('reserve\r\n', 'latin1')
+        break
+      case 'delete':
+        this.#socket.write(`delete ${id}\r\n`, 'latin1')
+        break
     }
   }
 
   #received (bytes: number): void {
-    const answer = this.#carry.length === 0 ? shared.subarray(0, bytes) : Buffer.concat([this.#carry, shared.subarray(0, bytes)])
+    const answer = this.#carry.length === 0
+      ? shared.subarray(0, bytes)
+      : Buffer.concat([this.#carry, shared.subarray(0, bytes)])
     try {
       const id = this.#take(answer)
       if (id === -1) {
@@ -125,7 +150,9 @@ class Connection {
     if (end === -1) return -1
     const [word, id = '0', bytes = '0'] = answer.toString('latin1', 0, end).split(' ')
     const command = this.#commands[this.#step]!
-    if (word !== { put: 'INSERTED', reserve: 'RESERVED', delete: 'DELETED' }[command]) throw new Error(`${command} was answered with ${answer.toString('latin1', 0, end)}`)
+    if (word !== { put: 'INSERTED', reserve: 'RESERVED', delete: 'DELETED' }[command]) {
+      throw new Error(`${command} was answered with ${answer.toString('latin1', 0, end)}`)
+    }
     if (command === 'reserve') {
       const valueAt = end + 2
       if (answer.length < valueAt + Number(bytes) + 2) return -1

@@ -17,7 +17,9 @@ export class OffsetLedger {
   take (partition: number, baseOffset: number): void {
     const batch = (baseOffset - this.#startOffsets[partition]!) / this.#recordsPerBatch
     const taken = this.#taken[partition]!
-    if (!(batch >= 0 && batch < taken.length && Number.isInteger(batch))) throw new Error(`partition ${partition} gave base offset ${baseOffset}, which no batch can have`)
+    if (!(batch >= 0 && batch < taken.length && Number.isInteger(batch))) {
+      throw new Error(`partition ${partition} gave base offset ${baseOffset}, which no batch can have`)
+    }
     if (taken[batch] === 1) throw new Error(`partition ${partition} gave base offset ${baseOffset} twice`)
     taken[batch] = 1
   }
@@ -27,9 +29,13 @@ export class OffsetLedger {
     let records = 0
     for (const [partition, taken] of this.#taken.entries()) {
       const batches = taken.lastIndexOf(1) + 1
-      if (taken.subarray(0, batches).includes(0)) throw new Error(`partition ${partition} left a gap between base offsets`)
+      if (taken.subarray(0, batches).includes(0)) {
+        throw new Error(`partition ${partition} left a gap between base offsets`)
+      }
       const end = this.#startOffsets[partition]! + batches * this.#recordsPerBatch
-      if (end !== endOffsets[partition]) throw new Error(`partition ${partition} ends at ${endOffsets[partition]}, answers said ${end}`)
+      if (end !== endOffsets[partition]) {
+        throw new Error(`partition ${partition} ends at ${endOffsets[partition]}, answers said ${end}`)
+      }
       records += batches * this.#recordsPerBatch
     }
     return records
@@ -37,7 +43,10 @@ export class OffsetLedger {
 }
 
 /** What one connection sends to. */
-export interface Share { readonly port: number, readonly partitions: readonly number[] }
+export interface Share {
+  readonly port: number
+  readonly partitions: readonly number[]
+}
 
 /**
  * Spreads partitions over connections, each to where the leaders are. With many connections each has one partition, with few each goes round its part.
@@ -77,7 +86,9 @@ export class KafkaAppend implements AppendProtocol {
     this.#ledger = ledger
     this.frameBytes = requests[0]!.length
     this.frameCount = partitions.length * inFlight
-    this.frames = Buffer.concat(Array.from({ length: this.frameCount }, (_, index) => requests[index % partitions.length]!))
+    this.frames = Buffer.concat(
+      Array.from({ length: this.frameCount }, (_, index) => requests[index % partitions.length]!)
+    )
     this.#baseOffsetAt = 24 + Buffer.byteLength(topic)
     this.#answerBytes = this.#baseOffsetAt + 28
   }
@@ -96,7 +107,9 @@ export class KafkaAppend implements AppendProtocol {
     if (error !== 0) throw new Error(`produce failed with error ${error}, answer ${this.#answers} of this connection`)
     const partition = bytes.readInt32BE(field - 6)
     const baseOffset = bytes.readInt32BE(field) * 2 ** 32 + bytes.readUInt32BE(field + 4)
-    if (baseOffset <= (this.#lastOffsets.get(partition) ?? -1)) throw new Error(`base offset ${baseOffset} came after a larger one`)
+    if (baseOffset <= (this.#lastOffsets.get(partition) ?? -1)) {
+      throw new Error(`base offset ${baseOffset} came after a larger one`)
+    }
     this.#lastOffsets.set(partition, baseOffset)
     this.#ledger.take(partition, baseOffset)
     return at + this.#answerBytes

@@ -32,14 +32,20 @@ export class KafkaCommit implements AppendProtocol {
     if (bytes.readInt32BE(at) !== this.#answerBytes - 4) throw new Error(`an answer of ${bytes.readInt32BE(at)} bytes`)
     if (bytes.readInt32BE(at + 4) !== this.#answers++) throw new Error('an answer out of order')
     const error = bytes.readInt16BE(at + this.#answerBytes - 2)
-    if (error !== 0) throw new Error(`a commit of ${this.groupId} failed with error ${error}, answer ${this.#answers} of this connection`)
+    if (error !== 0) {
+      throw new Error(
+        `a commit of ${this.groupId} failed with error ${error}, answer ${this.#answers} of this connection`
+      )
+    }
     return at + this.#answerBytes
   }
 
   /** @returns how many commits were answered. @throws when the group does not hold the last one */
   async verify (client: Client): Promise<number> {
     const committed = await client.committedOffset(this.groupId, this.#topic)
-    if (committed !== this.#answers - 1) throw new Error(`${this.groupId} holds offset ${committed}, ${this.#answers - 1} was acknowledged`)
+    if (committed !== this.#answers - 1) {
+      throw new Error(`${this.groupId} holds offset ${committed}, ${this.#answers - 1} was acknowledged`)
+    }
     return this.#answers
   }
 }

@@ -45,7 +45,11 @@ export class TransactionalProducer {
   #producerId = -1
   #epoch = -1
 
-  constructor (client: Client, id: string, { topic, partitions, batch }: Pick<TransactionLoad, 'topic' | 'partitions' | 'batch'>) {
+  constructor (
+    client: Client,
+    id: string,
+    { topic, partitions, batch }: Pick<TransactionLoad, 'topic' | 'partitions' | 'batch'>
+  ) {
     this.#client = client
     this.#id = id
     this.#topic = topic
@@ -60,15 +64,25 @@ export class TransactionalProducer {
       writer.int8(0).int8(0)
     })
     this.#batches = starts.map(start => this.#produce.subarray(start, start + batch.length))
-    for (const one of this.#batches) one.writeInt16BE(one.readInt16BE(batchField.attributes) | transactionalFlag, batchField.attributes)
+    for (const one of this.#batches) {
+      one.writeInt16BE(one.readInt16BE(batchField.attributes) | transactionalFlag, batchField.attributes)
+    }
   }
 
   async begin (): Promise<void> {
-    for (let attempt = 0; ; attempt++) {
+    for (let attempt = 0;; attempt++) {
       const found = await this.#client.call(findCoordinatorRequest(this.#id, 'transaction'))
       found.int32()
       if (found.int16() === 0) {
-        const ready = answer(await this.#client.call(flexible(apiKey.initProducerId, 4, writer => writer.compact(this.#id).int32(60_000).int64(-1).int16(-1).int8(0))))
+        const ready = answer(
+          await this.#client.call(
+            flexible(
+              apiKey.initProducerId,
+              4,
+              writer => writer.compact(this.#id).int32(60_000).int64(-1).int16(-1).int8(0)
+            )
+          )
+        )
         ready.int32()
         if (ready.int16() === 0) return this.#take(ready)
       }
@@ -95,7 +109,15 @@ export class TransactionalProducer {
 
   /** @returns false: it has to be sent again */
   async #end (): Promise<boolean> {
-    const ended = answer(await this.#client.call(flexible(apiKey.endTxn, 5, writer => writer.compact(this.#id).int64(this.#producerId).int16(this.#epoch).int8(1).int8(0))))
+    const ended = answer(
+      await this.#client.call(
+        flexible(
+          apiKey.endTxn,
+          5,
+          writer => writer.compact(this.#id).int64(this.#producerId).int16(this.#epoch).int8(1).int8(0)
+        )
+      )
+    )
     ended.int32()
     const error = ended.int16()
     if (passing.has(error)) return false
@@ -145,7 +167,9 @@ function skipTags (reader: Reader): void {
 
 /** Runs warm-up and load. @throws when a transaction fails */
 export async function runTransactions (load: TransactionLoad): Promise<TransactionOutcome> {
-  const clients = await Promise.all(Array.from({ length: load.connections }, async () => await Client.connect(load.port)))
+  const clients = await Promise.all(
+    Array.from({ length: load.connections }, async () => await Client.connect(load.port))
+  )
   const producers = clients.map((client, index) => new TransactionalProducer(client, `${load.topic}-${index}`, load))
   const run = async (transactions: number): Promise<Float64Array> => {
     const latencies = new Float64Array(transactions)
@@ -166,7 +190,9 @@ export async function runTransactions (load: TransactionLoad): Promise<Transacti
     for (const producer of producers) await producer.begin()
     await run(load.warmupTransactions)
     let latencies!: Float64Array
-    const observed = await observe(load.serverPid, async () => { latencies = await run(load.transactions) })
+    const observed = await observe(load.serverPid, async () => {
+      latencies = await run(load.transactions)
+    })
     return { ...observed, transactions: latencies.length, latencyMs: percentiles(latencies) }
   } finally {
     for (const client of clients) client.close()

@@ -32,8 +32,8 @@ export interface LatencyOutcome {
 
 /** Sends message `index`; the n-th message that comes back is the n-th that was sent. */
 interface Path {
-  send (index: number): void
-  close (): void
+  send(index: number): void
+  close(): void
 }
 
 /** Opens both ends; `arrived` is called with how many messages came with a read. */
@@ -48,7 +48,10 @@ async function run (load: LatencyLoad, open: OpenPath): Promise<LatencyOutcome> 
   let timer: NodeJS.Timeout | undefined
   let end!: () => void
   let fail!: (error: Error) => void
-  const finished = new Promise<void>((resolve, reject) => { end = resolve; fail = reject })
+  const finished = new Promise<void>((resolve, reject) => {
+    end = resolve
+    fail = reject
+  })
   const path = await open(count => {
     const now = performance.now()
     for (; count > 0; count--, received++) {
@@ -57,7 +60,10 @@ async function run (load: LatencyLoad, open: OpenPath): Promise<LatencyOutcome> 
     }
     if (received === all) end()
   }, fail)
-  const limit = setTimeout(() => fail(new Error(`${received} of ${all} messages came back in time`)), all / load.perSecond * 1000 * 1.5 + 20_000)
+  const limit = setTimeout(
+    () => fail(new Error(`${received} of ${all} messages came back in time`)),
+    all / load.perSecond * 1000 * 1.5 + 20_000
+  )
   let cpuBefore = cpuOfProcess(load.serverPid)
   const started = performance.now()
   let measuredFrom = started
@@ -106,7 +112,11 @@ export async function kafkaLatency (load: LatencyLoad): Promise<LatencyOutcome> 
     const answerBytes = 52 + Buffer.byteLength(load.topic)
     let bytes = 0
     producer.on('data', (data: Buffer) => {
-      for (let at = (answerBytes - bytes % answerBytes) % answerBytes + 22 + Buffer.byteLength(load.topic); at + 2 <= data.length; at += answerBytes) {
+      for (
+        let at = (answerBytes - bytes % answerBytes) % answerBytes + 22 + Buffer.byteLength(load.topic);
+        at + 2 <= data.length;
+        at += answerBytes
+      ) {
         if (data.readInt16BE(at) !== 0) failed(new Error(`produce failed with error ${data.readInt16BE(at)}`))
       }
       bytes += data.length
@@ -126,7 +136,9 @@ export async function kafkaLatency (load: LatencyLoad): Promise<LatencyOutcome> 
         if (count > 0) arrived(count)
       }
     }
-    poll().catch(error => { if (!closed) failed(error) })
+    poll().catch(error => {
+      if (!closed) failed(error)
+    })
     return {
       send: index => {
         if (index - answered >= frames.length) return failed(new Error('the server fell behind by two seconds'))
@@ -151,9 +163,13 @@ export async function redisLatency (load: LatencyLoad): Promise<LatencyOutcome> 
   return await run(load, async (arrived, failed) => {
     const [producer, consumer] = [open(load.port, failed), open(load.port, failed)]
     await new Promise(resolve => consumer.once('connect', resolve))
-    producer.on('data', (data: Buffer) => { if (data[0] === 0x2d) failed(new Error(data.toString('latin1', 0, 200))) })
+    producer.on('data', (data: Buffer) => {
+      if (data[0] === 0x2d) failed(new Error(data.toString('latin1', 0, 200)))
+    })
     let last = '0-0'
-    const read = (): void => { consumer.write(redisCommand('XREAD', 'BLOCK', '5000', 'STREAMS', load.topic, last)) }
+    const read = (): void => {
+      consumer.write(redisCommand('XREAD', 'BLOCK', '5000', 'STREAMS', load.topic, last))
+    }
     let answer = Buffer.alloc(0)
     const entryBytes = mark.length + `$${load.valueBytes}\r\n`.length + load.valueBytes + 2
     consumer.on('data', (data: Buffer) => {
@@ -178,6 +194,12 @@ export async function redisLatency (load: LatencyLoad): Promise<LatencyOutcome> 
       read()
     })
     read()
-    return { send: () => producer.write(frame), close: () => { producer.destroy(); consumer.destroy() } }
+    return {
+      send: () => producer.write(frame),
+      close: () => {
+        producer.destroy()
+        consumer.destroy()
+      }
+    }
   })
 }

@@ -8,7 +8,16 @@ const lineFeed = 10
 export async function natsRequest (port: number, subject: string, payload: string): Promise<string> {
   return await new Promise((resolve, reject) => {
     let text = ''
-    const socket = connect(port, '127.0.0.1', () => socket.write(`CONNECT {"verbose":false,"pedantic":false}\r\nSUB _INBOX.call 1\r\nPUB ${subject} _INBOX.call ${Buffer.byteLength(payload)}\r\n${payload}\r\n`))
+    const socket = connect(
+      port,
+      '127.0.0.1',
+      () =>
+        socket.write(
+          `CONNECT {"verbose":false,"pedantic":false}\r\nSUB _INBOX.call 1\r\nPUB ${subject} _INBOX.call ${
+            Buffer.byteLength(payload)
+          }\r\n${payload}\r\n`
+        )
+    )
     socket.setTimeout(30_000, () => socket.destroy(new Error('no answer within 30 s')))
     socket.once('error', reject)
     socket.on('data', bytes => {
@@ -32,7 +41,11 @@ export class NatsAppend implements AppendProtocol {
   constructor (subject: string, value: Uint8Array, inFlight: number, connection: number) {
     const inbox = `_INBOX.${connection}`
     this.greeting = Buffer.from(`CONNECT {"verbose":false,"pedantic":false}\r\nSUB ${inbox} 1\r\n`)
-    const frame = Buffer.concat([Buffer.from(`PUB ${subject} ${inbox} ${value.length}\r\n`), value, Buffer.from('\r\n')])
+    const frame = Buffer.concat([
+      Buffer.from(`PUB ${subject} ${inbox} ${value.length}\r\n`),
+      value,
+      Buffer.from('\r\n')
+    ])
     this.frameBytes = frame.length
     this.frameCount = inFlight
     this.frames = Buffer.concat(Array.from({ length: inFlight }, () => frame))
@@ -61,7 +74,9 @@ export class NatsAppend implements AppendProtocol {
       const mark = bytes.indexOf('"seq":', headEnd)
       if (mark < 0 || mark > next) throw new Error(`NATS: ${bytes.toString('latin1', headEnd, next)}`)
       let sequence = 0
-      for (let digit = mark + 6; bytes[digit]! >= 48 && bytes[digit]! <= 57; digit++) sequence = sequence * 10 + bytes[digit]! - 48
+      for (let digit = mark + 6; bytes[digit]! >= 48 && bytes[digit]! <= 57; digit++) {
+        sequence = sequence * 10 + bytes[digit]! - 48
+      }
       if (sequence <= this.#lastSequence) throw new Error('a sequence came after a larger one')
       this.#lastSequence = sequence
       return next

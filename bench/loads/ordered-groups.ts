@@ -33,11 +33,19 @@ async function usedBytes (): Promise<number> {
 
 /** @returns the CPU time to find their partitions a second time */
 async function placeAll (slots: GroupSlots, topic: string, groups: number): Promise<number> {
-  const messages = Array.from({ length: groups }, (_, i) => ({ topic, messageGroup: `customer-${i}`, partition: undefined as number | undefined }))
+  const messages = Array.from({ length: groups }, (_, i) => ({
+    topic,
+    messageGroup: `customer-${i}`,
+    partition: undefined as number | undefined
+  }))
   while (!slots.place(messages)) {
     // After these, few groups are left whose slot has no partition.
     const asked = messages.filter(({ partition }) => partition === undefined).slice(0, askedMax)
-    await Promise.all(asked.map(async ({ messageGroup }) => await new Promise((resolve, reject) => slots.await(topic, messageGroup, { found: resolve, failed: reject }))))
+    await Promise.all(
+      asked.map(async ({ messageGroup }) =>
+        await new Promise((resolve, reject) => slots.await(topic, messageGroup, { found: resolve, failed: reject }))
+      )
+    )
   }
   const start = process.cpuUsage()
   slots.place(messages)

@@ -38,8 +38,13 @@ function senderOf (client: RingMQ, { topic, by, batch }: ProducerLoad): Send {
   if (by === 'group') {
     const producer = client.orderedProducer()
     return batch === 1
-      ? async ([{ key: orderKey, ...content } = { key: '', value: '' }]) => await producer.sendOrdered({ orderKey, message: { topic, ...content } })
-      : async contents => await producer.sendOrderedMessages(topic, contents.map(({ key: messageGroup, ...content }) => ({ messageGroup, ...content })))
+      ? async ([{ key: orderKey, ...content } = { key: '', value: '' }]) =>
+        await producer.sendOrdered({ orderKey, message: { topic, ...content } })
+      : async contents =>
+        await producer.sendOrderedMessages(
+          topic,
+          contents.map(({ key: messageGroup, ...content }) => ({ messageGroup, ...content }))
+        )
   }
   const producer = client.producer()
   return batch === 1
@@ -53,7 +58,11 @@ async function run (load: ProducerLoad): Promise<ProducerCost> {
   const send = senderOf(ringmq, load)
   const filling = '.'.repeat(valueBytes)
   let next = 0
-  const contentOf = (i: number): Content & { key: string } => ({ key: `customer-${i % keys}`, value: `${i}${filling}`.slice(0, valueBytes), ...hasIds ? { headers: { 'ringmq-id': String(i) } } : {} })
+  const contentOf = (i: number): Content & { key: string } => ({
+    key: `customer-${i % keys}`,
+    value: `${i}${filling}`.slice(0, valueBytes),
+    ...hasIds ? { headers: { 'ringmq-id': String(i) } } : {}
+  })
   const sendUpTo = async (end: number): Promise<void> => {
     while (next < end) {
       const from = next
@@ -61,7 +70,9 @@ async function run (load: ProducerLoad): Promise<ProducerCost> {
       await send(Array.from({ length: next - from }, (_, i) => contentOf(from + i)))
     }
   }
-  const sendAll = async (end: number): Promise<void> => { await Promise.all(Array.from({ length: Math.ceil(messagesUnderWay / batch) }, async () => await sendUpTo(end))) }
+  const sendAll = async (end: number): Promise<void> => {
+    await Promise.all(Array.from({ length: Math.ceil(messagesUnderWay / batch) }, async () => await sendUpTo(end)))
+  }
   const warm = Math.ceil(messages * warmShare)
   await sendAll(warm)
   const pids = [process.pid, brokerPid]

@@ -6,10 +6,13 @@ const lineEnd = 13
 
 /** A command in RESP. */
 export function redisCommand (...words: readonly (string | Uint8Array)[]): Buffer {
-  return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...words.flatMap(word => {
-    const bytes = Buffer.from(word)
-    return [Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n')]
-  })])
+  return Buffer.concat([
+    Buffer.from(`*${words.length}\r\n`),
+    ...words.flatMap(word => {
+      const bytes = Buffer.from(word)
+      return [Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n')]
+    })
+  ])
 }
 
 /** Sends one command and returns the first line of its answer. */
@@ -17,7 +20,10 @@ export async function redisCall (port: number, ...words: readonly string[]): Pro
   return await new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1', () => socket.write(redisCommand(...words)))
     socket.setTimeout(30_000, () => socket.destroy(new Error('no answer within 30 s')))
-    socket.once('data', bytes => { socket.destroy(); resolve(bytes.toString('latin1').split('\r\n', 1)[0]!) })
+    socket.once('data', bytes => {
+      socket.destroy()
+      resolve(bytes.toString('latin1').split('\r\n', 1)[0]!)
+    })
     socket.once('error', reject)
   })
 }
@@ -53,7 +59,9 @@ export class RedisAppend implements AppendProtocol {
       else part = 1
     }
     const [ms, sequence] = [numbers[0]!, numbers[1]!]
-    if (ms < this.#lastMs || (ms === this.#lastMs && sequence <= this.#lastSequence)) throw new Error('an entry id came after a larger one')
+    if (ms < this.#lastMs || (ms === this.#lastMs && sequence <= this.#lastSequence)) {
+      throw new Error('an entry id came after a larger one')
+    }
     this.#lastMs = ms
     this.#lastSequence = sequence
     return last + 2

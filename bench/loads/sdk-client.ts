@@ -33,10 +33,10 @@ const callers = 4
 const groupOf = (topic: string): string => `${topic}-${process.pid}`
 
 interface Client {
-  send (topic: string, values: readonly Buffer[]): Promise<unknown>
+  send(topic: string, values: readonly Buffer[]): Promise<unknown>
   /** Resolves when `take` returns true. */
-  read (topic: string, take: (value: Uint8Array) => boolean): Promise<void>
-  close (): Promise<void>
+  read(topic: string, take: (value: Uint8Array) => boolean): Promise<void>
+  close(): Promise<void>
 }
 
 const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> = {
@@ -58,7 +58,8 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
     const options = { clientId: 'bench', bootstrapBrokers: [broker], autocreateTopics: true }
     const producer = new Producer(options)
     return {
-      send: async (topic, values) => await producer.send({ messages: values.map(value => ({ topic, value, partition: 0 })), acks: -1 }),
+      send: async (topic, values) =>
+        await producer.send({ messages: values.map(value => ({ topic, value, partition: 0 })), acks: -1 }),
       read: async (topic, take) => {
         const consumer = new Consumer({ ...options, groupId: groupOf(topic) })
         const stream = await consumer.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST })
@@ -73,13 +74,18 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
     const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
     await producer.connect()
     return {
-      send: async (topic, values) => await producer.send({ topic, messages: values.map(value => ({ value, partition: 0 })), acks: -1 }),
+      send: async (topic, values) =>
+        await producer.send({ topic, messages: values.map(value => ({ value, partition: 0 })), acks: -1 }),
       read: async (topic, take) => {
         const consumer = kafka.consumer({ groupId: groupOf(topic) })
         const { promise: done, resolve } = Promise.withResolvers<void>()
         await consumer.connect()
         await consumer.subscribe({ topic, fromBeginning: true })
-        await consumer.run({ eachMessage: async ({ message: { value } }) => { if (take(value!)) resolve() } })
+        await consumer.run({
+          eachMessage: async ({ message: { value } }) => {
+            if (take(value!)) resolve()
+          }
+        })
         await done
         await consumer.disconnect()
       },
@@ -114,9 +120,10 @@ async function consume (client: Client, topic: string, messages: number): Promis
 
 async function run (load: SdkLoad): Promise<SdkCost> {
   const client = await starters[load.client](`127.0.0.1:${load.port}`)
-  const work = async (share: number): Promise<number> => load.work === 'produce'
-    ? await produce(client, load, load.messages * share)
-    : await consume(client, share === 1 ? load.topic : `${load.topic}-warm`, load.messages * share)
+  const work = async (share: number): Promise<number> =>
+    load.work === 'produce'
+      ? await produce(client, load, load.messages * share)
+      : await consume(client, share === 1 ? load.topic : `${load.topic}-warm`, load.messages * share)
   await work(0.2)
   const before = process.cpuUsage()
   const started = performance.now()

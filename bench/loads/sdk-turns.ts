@@ -19,13 +19,17 @@ const callers = 4
 
 function sending ({ messages, valueBytes }: SdkTurns, call: (values: readonly Buffer[]) => Promise<unknown>): Turn {
   const values = Array<Buffer>(callMessages).fill(Buffer.alloc(valueBytes, 'ringmq '))
-  return async () => await Promise.all(Array.from({ length: callers }, async () => {
-    for (let sent = 0; sent < messages / callers; sent += callMessages) await call(values)
-  }))
+  return async () =>
+    await Promise.all(Array.from({ length: callers }, async () => {
+      for (let sent = 0; sent < messages / callers; sent += callMessages) await call(values)
+    }))
 }
 
 /** @param consume  passes the number of messages to `took`, and awaits the result, which is a promise between two turns */
-function reading ({ messages }: SdkTurns, consume: (took: (count: number) => Promise<void> | undefined) => Promise<void>): Turn {
+function reading (
+  { messages }: SdkTurns,
+  consume: (took: (count: number) => Promise<void> | undefined) => Promise<void>
+): Turn {
   let [left, turn, pause] = [0, Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   consume(count => {
     if ((left -= count) > 0) return undefined
@@ -40,7 +44,8 @@ function reading ({ messages }: SdkTurns, consume: (took: (count: number) => Pro
   }
 }
 
-const consumerOf = (client: RingMQ, { topic }: SdkTurns) => client.consumer({ group: `g${process.pid}`, topics: [topic] })
+const consumerOf = (client: RingMQ, { topic }: SdkTurns) =>
+  client.consumer({ group: `g${process.pid}`, topics: [topic] })
 
 const works = {
   send: (client: RingMQ, load: SdkTurns, producer = client.producer()) =>

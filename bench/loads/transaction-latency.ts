@@ -26,7 +26,9 @@ const controlFlag = 0x20
 const answerMsMax = 30_000
 
 /** @throws when a transaction fails, or does not reach the consumer within half a minute */
-export async function transactionLatency (load: TransactionLatencyLoad): Promise<Observed & { latencyMs: Percentiles }> {
+export async function transactionLatency (
+  load: TransactionLatencyLoad
+): Promise<Observed & { latencyMs: Percentiles }> {
   const client = await Client.connect(load.port)
   const fetcher = await Fetcher.connect(load.port)
   const producer = new TransactionalProducer(client, load.topic, { ...load, partitions: 1 })
@@ -35,10 +37,16 @@ export async function transactionLatency (load: TransactionLatencyLoad): Promise
   const arrival = async (): Promise<void> => {
     const deadline = performance.now() + answerMsMax
     for (let isThere = false; !isThere;) {
-      if (performance.now() > deadline) throw new Error(`a committed transaction is not readable after ${answerMsMax} ms`)
-      const answer = await fetcher.fetch(fetchRequest(load.topic, [{ partition: 0, offset }], 2 ** 20, 500, 'committed'))
+      if (performance.now() > deadline) {
+        throw new Error(`a committed transaction is not readable after ${answerMsMax} ms`)
+      }
+      const answer = await fetcher.fetch(
+        fetchRequest(load.topic, [{ partition: 0, offset }], 2 ** 20, 500, 'committed')
+      )
       forRecords(answer, (_, records) => {
-        offset = walkBatches(records, offset, at => { isThere ||= (records.readInt16BE(at + batchField.attributes) & controlFlag) === 0 })
+        offset = walkBatches(records, offset, at => {
+          isThere ||= (records.readInt16BE(at + batchField.attributes) & controlFlag) === 0
+        })
       })
     }
   }
@@ -57,7 +65,9 @@ export async function transactionLatency (load: TransactionLatencyLoad): Promise
     await producer.begin()
     await run(load.warmupTransactions)
     let latencies!: Float64Array
-    const observed = await observe(load.serverPid, async () => { latencies = await run(load.transactions) })
+    const observed = await observe(load.serverPid, async () => {
+      latencies = await run(load.transactions)
+    })
     return { ...observed, latencyMs: percentiles(latencies) }
   } finally {
     client.close()

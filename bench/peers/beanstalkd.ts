@@ -16,7 +16,9 @@ export async function answersJobs (port: number): Promise<boolean> {
   try {
     const [answer] = await once(socket, 'data') as [Buffer]
     return answer.toString('latin1', 0, 3) === 'OK '
-  } finally { socket.destroy() }
+  } finally {
+    socket.destroy()
+  }
 }
 
 export async function startBeanstalkd (flush: Flush, keepData = false): Promise<Subject> {
@@ -28,7 +30,17 @@ export async function startBeanstalkd (flush: Flush, keepData = false): Promise<
   const server = await Server.start({
     name: 'beanstalkd',
     command: program,
-    args: ['-l', '127.0.0.1', '-p', String(port), '-b', dataDir, ...flush === 'always' ? ['-f', '0'] : ['-F'], '-s', String(fileBytes)],
+    args: [
+      '-l',
+      '127.0.0.1',
+      '-p',
+      String(port),
+      '-b',
+      dataDir,
+      ...flush === 'always' ? ['-f', '0'] : ['-F'],
+      '-s',
+      String(fileBytes)
+    ],
     logFile: `${dataDir}.log`
   }, async () => await answersJobs(port))
   return { name: 'beanstalkd', port, server, stop: async signal => await server.stop(signal) }

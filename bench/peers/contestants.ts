@@ -1,6 +1,14 @@
 /** The servers of a comparison, started when a row first needs them and ended when it is over. Kafka stays, once it is warm. */
 import { rmSync } from 'node:fs'
-import { answersKafka, dataFolder, type Flush, type RingmqOptions, startLimit, startRingmq, type Subject } from '../subjects.ts'
+import {
+  answersKafka,
+  dataFolder,
+  type Flush,
+  type RingmqOptions,
+  startLimit,
+  startRingmq,
+  type Subject
+} from '../subjects.ts'
 import { runLoad } from '../raw-loader.ts'
 import { javaFetch, javaProduce } from './clients.ts'
 import { startIggy } from './iggy.ts'
@@ -12,10 +20,22 @@ import { startTansu } from './tansu.ts'
 /** The ways to start RingMQ: by default, with one thread, and with two threads that have an address each. */
 export const ourNames = ['ringmq', 'ringmq-one', 'ringmq-addresses'] as const
 /** Those that end in `-memory` answer before they have written: they promise less than `os` and stand beside it. */
-export const serverNames = ['kafka', 'redis', 'nats', 'iggy', 'iggy-memory', 'tansu', 'tansu-memory', 'limit', ...ourNames] as const
+export const serverNames = [
+  'kafka',
+  'redis',
+  'nats',
+  'iggy',
+  'iggy-memory',
+  'tansu',
+  'tansu-memory',
+  'limit',
+  ...ourNames
+] as const
 export type ServerName = typeof serverNames[number]
 
-export function isOurs (name: ServerName): boolean { return ourNames.some(own => own === name) }
+export function isOurs (name: ServerName): boolean {
+  return ourNames.some(own => own === name)
+}
 
 /** A server with how it treats its disk: `os` leaves syncing to the kernel, `always` syncs before it answers. */
 export interface Contestant {
@@ -28,7 +48,9 @@ export function topicSettings (contestant: Contestant): Readonly<Record<string, 
   return contestant.name === 'kafka' && contestant.flush === 'always' ? { 'flush.messages': '1' } : {}
 }
 
-export function labelOf ({ name, flush }: Contestant): string { return `${name} ${flush}` }
+export function labelOf ({ name, flush }: Contestant): string {
+  return `${name} ${flush}`
+}
 
 /** What servers with a JIT compiler are sent before anything is measured, so that it is done. */
 export interface WarmUp {
@@ -63,28 +85,60 @@ export class Contestants {
   async #start (contestant: Contestant): Promise<Subject> {
     const { name, flush } = contestant
     switch (name) {
-      case 'kafka': return await this.#startKafka()
-      case 'redis': return await startRedis(flush)
-      case 'nats': return await startNats(flush)
-      case 'iggy': return await startIggy(flush)
-      case 'iggy-memory': return await startIggy('memory')
-      case 'tansu': return await startTansu('sqlite', this.#mayBuild)
-      case 'tansu-memory': return await startTansu('memory', this.#mayBuild)
-      case 'limit': return await this.#warmRequests(await startLimit({ flush }))
-      case 'ringmq': return await this.#startRingmq(contestant, {})
-      case 'ringmq-one': return await this.#startRingmq(contestant, { threads: 1 })
-      case 'ringmq-addresses': return await this.#startRingmq(contestant, { threads: 2, threadAddresses: true })
+      case 'kafka':
+        return await this.#startKafka()
+      case 'redis':
+        return await startRedis(flush)
+      case 'nats':
+        return await startNats(flush)
+      case 'iggy':
+        return await startIggy(flush)
+      case 'iggy-memory':
+        return await startIggy('memory')
+      case 'tansu':
+        return await startTansu('sqlite', this.#mayBuild)
+      case 'tansu-memory':
+        return await startTansu('memory', this.#mayBuild)
+      case 'limit':
+        return await this.#warmRequests(await startLimit({ flush }))
+      case 'ringmq':
+        return await this.#startRingmq(contestant, {})
+      case 'ringmq-one':
+        return await this.#startRingmq(contestant, { threads: 1 })
+      case 'ringmq-addresses':
+        return await this.#startRingmq(contestant, { threads: 2, threadAddresses: true })
     }
   }
 
-  async #startRingmq ({ name, flush }: Contestant, threads: Pick<RingmqOptions, 'threads' | 'threadAddresses'>): Promise<Subject> {
-    return await this.#warmRequests(await startRingmq({ flush, ...threads, dataDir: dataFolder(`${name}-${flush}`), flags: ['--log-internal-flush', flush] }))
+  async #startRingmq (
+    { name, flush }: Contestant,
+    threads: Pick<RingmqOptions, 'threads' | 'threadAddresses'>
+  ): Promise<Subject> {
+    return await this.#warmRequests(
+      await startRingmq({
+        flush,
+        ...threads,
+        dataDir: dataFolder(`${name}-${flush}`),
+        flags: ['--log-internal-flush', flush]
+      })
+    )
   }
 
   async #warmRequests (subject: Subject): Promise<Subject> {
     const { requests } = this.#warmUp
     const target = { port: subject.port, serverPid: subject.server.pid, topic: 'warm-requests' }
-    if (requests > 0) await runLoad({ load: 'produce', ...target, valueBytes: 1024, connections: 64, inFlight: 5, warmupRequests: 0, requests, secondsMax: 10 })
+    if (requests > 0) {
+      await runLoad({
+        load: 'produce',
+        ...target,
+        valueBytes: 1024,
+        connections: 64,
+        inFlight: 5,
+        warmupRequests: 0,
+        requests,
+        secondsMax: 10
+      })
+    }
     return subject
   }
 

@@ -16,13 +16,22 @@ export interface IsolatedPeer {
   readonly port: number
 }
 
-export async function startIsolated ({ name, program, args, env, port }: IsolatedPeer, answers: (port: number) => Promise<boolean>): Promise<Subject> {
+export async function startIsolated (
+  { name, program, args, env, port }: IsolatedPeer,
+  answers: (port: number) => Promise<boolean>
+): Promise<Subject> {
   const dataDir = dataFolder(name)
   rmSync(dataDir, { recursive: true, force: true })
   mkdirSync(dataDir, { recursive: true })
   writeFileSync(join(dataDir, '.env'), '')
   const variables = Object.entries(env).map(([variable, value]) => `${variable}=${value}`)
   // `env` becomes the program, so the pid is the server's.
-  const server = await Server.start({ name, command: 'env', args: ['-i', ...variables, program, ...args], cwd: dataDir, logFile: `${dataDir}.log` }, async () => await answers(port))
+  const server = await Server.start({
+    name,
+    command: 'env',
+    args: ['-i', ...variables, program, ...args],
+    cwd: dataDir,
+    logFile: `${dataDir}.log`
+  }, async () => await answers(port))
   return { name, port, server, stop: async signal => await server.stop(signal) }
 }

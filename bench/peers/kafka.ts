@@ -40,7 +40,15 @@ export async function kafkaClasspath (): Promise<string> {
     rmSync(libraries, { recursive: true, force: true })
     mkdirSync(libraries, { recursive: true })
     writeFileSync(join(root, 'pom.xml'), pom)
-    await runProgram('mvn', ['-q', '-B', '-f', join(root, 'pom.xml'), 'dependency:copy-dependencies', `-DoutputDirectory=${libraries}`, '-DincludeScope=runtime'], { withinMs: 900_000 })
+    await runProgram('mvn', [
+      '-q',
+      '-B',
+      '-f',
+      join(root, 'pom.xml'),
+      'dependency:copy-dependencies',
+      `-DoutputDirectory=${libraries}`,
+      '-DincludeScope=runtime'
+    ], { withinMs: 900_000 })
     writeFileSync(join(libraries, 'log4j2.xml'), logging)
     writeFileSync(mark, pom)
   }
@@ -70,11 +78,22 @@ export interface KafkaToolOptions {
 }
 
 /** Runs a class of Kafka's tools to its end. @throws unless it exits 0 in time; the message holds what it printed */
-export async function runKafkaTool (tool: keyof typeof kafkaTool, args: readonly string[], options: KafkaToolOptions = {}): Promise<Finished> {
+export async function runKafkaTool (
+  tool: keyof typeof kafkaTool,
+  args: readonly string[],
+  options: KafkaToolOptions = {}
+): Promise<Finished> {
   const classpath = [...options.classpath ?? [], await kafkaClasspath()].join(':')
   // Output is decoded as text, so the tools must write UTF-8 whatever the machine's locale is.
-  return await runProgram('java', [`-Xmx${options.heapMegabytes ?? 512}m`, '-XX:+UseG1GC', '-Dfile.encoding=UTF-8', '-cp', classpath, kafkaTool[tool], ...args],
-    { withinMs: options.withinMs ?? 120_000, input: options.input })
+  return await runProgram('java', [
+    `-Xmx${options.heapMegabytes ?? 512}m`,
+    '-XX:+UseG1GC',
+    '-Dfile.encoding=UTF-8',
+    '-cp',
+    classpath,
+    kafkaTool[tool],
+    ...args
+  ], { withinMs: options.withinMs ?? 120_000, input: options.input })
 }
 
 export interface KafkaNode {
@@ -85,7 +104,10 @@ export interface KafkaNode {
 /** Opens and closes a connection. */
 export async function accepts (port: number): Promise<boolean> {
   return await new Promise(resolve => {
-    const socket = connect(port, '127.0.0.1', () => { socket.destroy(); resolve(true) })
+    const socket = connect(port, '127.0.0.1', () => {
+      socket.destroy()
+      resolve(true)
+    })
     socket.once('error', () => resolve(false))
   })
 }
@@ -103,27 +125,71 @@ export interface KafkaOptions {
  * Starts one KRaft node on the loopback; the first start in `dataDir` formats it.
  * Kafka leaves syncing to the kernel unless a topic has `flush.messages=1`.
  */
-export async function startKafka (dataDir: string, { answers = accepts, heapMegabytes = 1024, settings = ['log.segment.delete.delay.ms=1000'] }: KafkaOptions = {}): Promise<KafkaNode> {
+export async function startKafka (
+  dataDir: string,
+  { answers = accepts, heapMegabytes = 1024, settings = ['log.segment.delete.delay.ms=1000'] }: KafkaOptions = {}
+): Promise<KafkaNode> {
   const classpath = await kafkaClasspath()
   const [port, controllerPort] = [await freePort(), await freePort()]
   const fresh = !existsSync(join(dataDir, 'log', 'meta.properties'))
   mkdirSync(dataDir, { recursive: true })
   const properties = join(dataDir, 'server.properties')
-  writeFileSync(properties, [
-    'process.roles=broker,controller', 'node.id=1', `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
-    `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`, `advertised.listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
-    'controller.listener.names=CONTROLLER', 'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT', 'inter.broker.listener.name=PLAINTEXT',
-    `log.dirs=${join(dataDir, 'log')}`, 'num.partitions=1', 'offsets.topic.replication.factor=1', `offsets.topic.num.partitions=${groupsTopic.partitions}`,
-    'transaction.state.log.replication.factor=1', 'transaction.state.log.min.isr=1', 'group.initial.rebalance.delay.ms=0',
-    ...settings, ''
-  ].join('\n'))
-  if (fresh) await runKafkaTool('storage', ['format', '--standalone', '--cluster-id', 'cmluZ21xLWJlbmNoLXBlZQ', '-c', properties])
-  const server = await Server.start({
-    name: 'kafka',
-    command: 'java',
-    // The flags of Kafka's own start script.
-    args: [`-Xmx${heapMegabytes}m`, `-Xms${heapMegabytes}m`, '-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-XX:InitiatingHeapOccupancyPercent=35', '-XX:+ExplicitGCInvokesConcurrent', '-XX:MaxInlineLevel=15', '-Djava.awt.headless=true', '-cp', classpath, kafkaTool.broker, properties],
-    logFile: join(dataDir, 'server.log')
-  }, async () => await answers(port), startsWithinMs)
+  writeFileSync(
+    properties,
+    [
+      'process.roles=broker,controller',
+      'node.id=1',
+      `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
+      `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
+      `advertised.listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
+      'controller.listener.names=CONTROLLER',
+      'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
+      'inter.broker.listener.name=PLAINTEXT',
+      `log.dirs=${join(dataDir, 'log')}`,
+      'num.partitions=1',
+      'offsets.topic.replication.factor=1',
+      `offsets.topic.num.partitions=${groupsTopic.partitions}`,
+      'transaction.state.log.replication.factor=1',
+      'transaction.state.log.min.isr=1',
+      'group.initial.rebalance.delay.ms=0',
+      ...settings,
+      ''
+    ].join('\n')
+  )
+  if (fresh) {
+    await runKafkaTool('storage', [
+      'format',
+      '--standalone',
+      '--cluster-id',
+      'cmluZ21xLWJlbmNoLXBlZQ',
+      '-c',
+      properties
+    ])
+  }
+  const server = await Server.start(
+    {
+      name: 'kafka',
+      command: 'java',
+      // The flags of Kafka's own start script.
+      args: [
+        `-Xmx${heapMegabytes}m`,
+        `-Xms${heapMegabytes}m`,
+        '-server',
+        '-XX:+UseG1GC',
+        '-XX:MaxGCPauseMillis=20',
+        '-XX:InitiatingHeapOccupancyPercent=35',
+        '-XX:+ExplicitGCInvokesConcurrent',
+        '-XX:MaxInlineLevel=15',
+        '-Djava.awt.headless=true',
+        '-cp',
+        classpath,
+        kafkaTool.broker,
+        properties
+      ],
+      logFile: join(dataDir, 'server.log')
+    },
+    async () => await answers(port),
+    startsWithinMs
+  )
   return { server, port }
 }

@@ -12,7 +12,12 @@ const program = join(peersRoot, 'nats', 'nats-server')
 
 /** The server's program, built at the first call. */
 export async function natsProgram (): Promise<string> {
-  if (!existsSync(program)) await runProgram('go', ['install', `github.com/nats-io/nats-server/v2@${natsVersion}`], { withinMs: 900_000, env: { GOBIN: join(peersRoot, 'nats') } })
+  if (!existsSync(program)) {
+    await runProgram('go', ['install', `github.com/nats-io/nats-server/v2@${natsVersion}`], {
+      withinMs: 900_000,
+      env: { GOBIN: join(peersRoot, 'nats') }
+    })
+  }
   return program
 }
 
@@ -24,8 +29,17 @@ export async function startNats (flush: Flush): Promise<Subject> {
   mkdirSync(dataDir, { recursive: true })
   const port = await freePort()
   const configuration = join(dataDir, 'nats.conf')
-  writeFileSync(configuration, `listen: "127.0.0.1:${port}"\njetstream { store_dir: "${dataDir}", sync_interval: ${flush === 'always' ? 'always' : '"2m"'} }\n`)
-  const server = await Server.start({ name: 'nats', command: program, args: ['-c', configuration], logFile: `${dataDir}.log` },
-    async () => (await natsRequest(port, '$JS.API.INFO', '')).includes('"memory"'))
+  writeFileSync(
+    configuration,
+    `listen: "127.0.0.1:${port}"\njetstream { store_dir: "${dataDir}", sync_interval: ${
+      flush === 'always' ? 'always' : '"2m"'
+    } }\n`
+  )
+  const server = await Server.start({
+    name: 'nats',
+    command: program,
+    args: ['-c', configuration],
+    logFile: `${dataDir}.log`
+  }, async () => (await natsRequest(port, '$JS.API.INFO', '')).includes('"memory"'))
   return { name: 'nats', port, server, stop: async () => await server.stop() }
 }

@@ -26,7 +26,24 @@ export async function startRedis (flush: Flush, keepData = false): Promise<Subje
   const server = await Server.start({
     name: 'redis',
     command: program,
-    args: ['--port', String(port), '--bind', '127.0.0.1', '--dir', dataDir, '--save', '', '--appendonly', 'yes', '--appendfsync', flush === 'always' ? 'always' : 'no', '--auto-aof-rewrite-percentage', '0', '--daemonize', 'no'],
+    args: [
+      '--port',
+      String(port),
+      '--bind',
+      '127.0.0.1',
+      '--dir',
+      dataDir,
+      '--save',
+      '',
+      '--appendonly',
+      'yes',
+      '--appendfsync',
+      flush === 'always' ? 'always' : 'no',
+      '--auto-aof-rewrite-percentage',
+      '0',
+      '--daemonize',
+      'no'
+    ],
     logFile: `${dataDir}.log`
   }, async () => await redisCall(port, 'PING') === '+PONG')
   return { name: 'redis', port, server, stop: async signal => await server.stop(signal) }

@@ -28,8 +28,11 @@ export const metrics = {
     name: 'CPU-s per GB: total (user + system)',
     value: results => median(results.map(result => total(result.cpuPerGB) ?? NaN)),
     of: results => {
-      const part = (which: 'user' | 'system'): string => figure(median(results.map(result => result.cpuPerGB?.[which] ?? NaN)))
-      return `${figure(median(results.map(result => total(result.cpuPerGB) ?? NaN)))} (${part('user')} + ${part('system')})`
+      const part = (which: 'user' | 'system'): string =>
+        figure(median(results.map(result => result.cpuPerGB?.[which] ?? NaN)))
+      return `${figure(median(results.map(result => total(result.cpuPerGB) ?? NaN)))} (${part('user')} + ${
+        part('system')
+      })`
     }
   },
   userCpuPerGB: metric('user CPU-s per GB', result => result.cpuPerGB?.user),
@@ -54,12 +57,13 @@ export interface Case {
   /** The size of the unmeasured first run, where a fifth is too little. */
   readonly warmUpShare?: number
   /** `share` of the real size, for warm-up. A fresh `topic` name each time. */
-  run (subject: Subject, contestant: Contestant, topic: string, share: number): Promise<Measurement>
+  run(subject: Subject, contestant: Contestant, topic: string, share: number): Promise<Measurement>
 }
 
 type Runner = (load: ClientLoad) => Promise<Measurement>
 
-const servers = (names: readonly ServerName[], flush: 'os' | 'always'): Contestant[] => names.map(name => ({ name, flush }))
+const servers = (names: readonly ServerName[], flush: 'os' | 'always'): Contestant[] =>
+  names.map(name => ({ name, flush }))
 
 /** RingMQ with two threads, as the long rows measure it. */
 const usualOurs = ['ringmq', 'ringmq-addresses'] as const
@@ -71,7 +75,12 @@ const oneRecordServers = {
 }
 
 /** The servers that do not speak Kafka's protocol. */
-const appendLoads: Partial<Record<ServerName, AppendOptions['load']>> = { redis: 'redis-append', nats: 'nats-append', iggy: 'iggy-append', 'iggy-memory': 'iggy-append' }
+const appendLoads: Partial<Record<ServerName, AppendOptions['load']>> = {
+  redis: 'redis-append',
+  nats: 'nats-append',
+  iggy: 'iggy-append',
+  'iggy-memory': 'iggy-append'
+}
 
 /** Raw appends end after these times at the latest, so that slow servers do not take most of a run. */
 const appendTimes = { warmupSecondsMax: 1, secondsMax: 2 } as const
@@ -80,31 +89,62 @@ const appendTimes = { warmupSecondsMax: 1, secondsMax: 2 } as const
 const messageShares: Partial<Record<ServerName, number>> = { tansu: 0.1 }
 
 async function withoutTopic (subject: Subject, topic: string, work: () => Promise<Measurement>): Promise<Measurement> {
-  try { return await work() } finally {
+  try {
+    return await work()
+  } finally {
     const client = await Client.connect(subject.port)
     await client.deleteTopic(topic)
     client.close()
   }
 }
 
-function produceCase (row: string, title: string, runner: Runner, partitions: number, valueBytes: number, messages: number, contestants: readonly Contestant[]): Case {
+function produceCase (
+  row: string,
+  title: string,
+  runner: Runner,
+  partitions: number,
+  valueBytes: number,
+  messages: number,
+  contestants: readonly Contestant[]
+): Case {
   return {
     row,
     title: `${title}, ${partitions} partition${partitions === 1 ? '' : 's'}`,
     settings: { partitions, valueBytes, messages },
     contestants,
-    metrics: valueBytes < 1000 ? [metrics.cpuPerMillion, metrics.requests] : [metrics.cpuPerGB, metrics.userCpuPerGB, metrics.throughput],
+    metrics: valueBytes < 1000
+      ? [metrics.cpuPerMillion, metrics.requests]
+      : [metrics.cpuPerGB, metrics.userCpuPerGB, metrics.throughput],
     runsOfOurs: 1,
     bytes: messages * valueBytes,
     // A batch is one request, and V8 is done with its compilers only after some 60,000 of them.
     warmUpShare: 2,
-    run: async (subject, contestant, topic, share) => await withoutTopic(subject, topic, async () =>
-      await runner({ subject, topic, partitions, valueBytes, messages: Math.ceil(messages * share * (messageShares[contestant.name] ?? 1)), topicSettings: topicSettings(contestant) }))
+    run: async (subject, contestant, topic, share) =>
+      await withoutTopic(
+        subject,
+        topic,
+        async () =>
+          await runner({
+            subject,
+            topic,
+            partitions,
+            valueBytes,
+            messages: Math.ceil(messages * share * (messageShares[contestant.name] ?? 1)),
+            topicSettings: topicSettings(contestant)
+          })
+      )
   }
 }
 
 /** The messages are written once a server and stay for all its runs. */
-function fetchCase (row: string, title: string, runner: Runner, partitions: number, messages: number, contestants: readonly Contestant[]): Case {
+function fetchCase (
+  row: string,
+  title: string,
+  runner: Runner,
+  partitions: number,
+  messages: number,
+  contestants: readonly Contestant[]
+): Case {
   return {
     row,
     title: `${title}, ${partitions} partition${partitions === 1 ? '' : 's'}`,
@@ -129,13 +169,28 @@ function fetchCase (row: string, title: string, runner: Runner, partitions: numb
 function rawFetchCase (partitions: number, maxBytes: number, messages: number, passes: number): Case {
   return {
     row: 'fetch-raw',
-    title: `fetch 1 KiB messages, raw loader, ${maxBytes / 1024} KiB an answer, ${partitions} partition${partitions === 1 ? '' : 's'}`,
+    title: `fetch 1 KiB messages, raw loader, ${maxBytes / 1024} KiB an answer, ${partitions} partition${
+      partitions === 1 ? '' : 's'
+    }`,
     settings: { partitions, maxBytes, messages, passes },
     contestants: servers(['kafka', 'limit', 'ringmq'], 'os'),
     metrics: [metrics.cpuPerGB, metrics.throughput],
     runsOfOurs: 1,
     bytes: 0,
-    run: async subject => await runLoad({ load: 'fetch', port: subject.port, serverPid: subject.server.pid, topic: `fetch-raw-${partitions}`, keepTopic: true, valueBytes: 1024, partitions, connections: 1, maxBytes, messages, passes })
+    run: async subject =>
+      await runLoad({
+        load: 'fetch',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic: `fetch-raw-${partitions}`,
+        keepTopic: true,
+        valueBytes: 1024,
+        partitions,
+        connections: 1,
+        maxBytes,
+        messages,
+        passes
+      })
   }
 }
 
@@ -150,43 +205,53 @@ function rawProduceCase (requests: number): Case {
     metrics: [metrics.cpuPerGB, metrics.userCpuPerGB, metrics.throughput, metrics.p50, metrics.p99],
     runsOfOurs: 2,
     bytes: requests * 1.2 * load.recordsPerBatch * load.valueBytes,
-    run: async (subject, contestant, topic, share) => await runLoad({
-      load: appendLoads[contestant.name] ?? 'produce',
-      port: subject.port,
-      serverPid: subject.server.pid,
-      topic,
-      ...load,
-      endsInLastBatch: contestant.name === 'tansu-memory',
-      warmupRequests: Math.ceil(requests * share / 5),
-      requests: Math.ceil(requests * share),
-      ...appendTimes
-    })
+    run: async (subject, contestant, topic, share) =>
+      await runLoad({
+        load: appendLoads[contestant.name] ?? 'produce',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        ...load,
+        endsInLastBatch: contestant.name === 'tansu-memory',
+        warmupRequests: Math.ceil(requests * share / 5),
+        requests: Math.ceil(requests * share),
+        ...appendTimes
+      })
   }
 }
 
-function oneRecordCase (row: string, flush: 'os' | 'always', connections: number, inFlight: number, requests: number): Case {
+function oneRecordCase (
+  row: string,
+  flush: 'os' | 'always',
+  connections: number,
+  inFlight: number,
+  requests: number
+): Case {
   return {
     row,
     name: `${connections}x${inFlight}`,
-    title: `one-record produce, ${connections} connection${connections === 1 ? '' : 's'}${inFlight === 1 ? '' : ` × ${inFlight} in flight`}, ${flush === 'os' ? 'no fsync' : 'synced before the answer'}`,
+    title: `one-record produce, ${connections} connection${connections === 1 ? '' : 's'}${
+      inFlight === 1 ? '' : ` × ${inFlight} in flight`
+    }, ${flush === 'os' ? 'no fsync' : 'synced before the answer'}`,
     settings: { connections, inFlight, requests, valueBytes: 1024 },
     contestants: oneRecordServers[flush],
     metrics: [metrics.cpuPerMessage, metrics.requests, metrics.p50, metrics.p99, metrics.p999],
     runsOfOurs: connections <= 8 ? 2 : 1,
     bytes: requests * 1200,
-    run: async (subject, contestant, topic, share) => await runLoad({
-      load: appendLoads[contestant.name] ?? 'produce',
-      port: subject.port,
-      serverPid: subject.server.pid,
-      topic,
-      topicSettings: topicSettings(contestant),
-      valueBytes: 1024,
-      connections,
-      inFlight,
-      warmupRequests: Math.ceil(requests * share / 5),
-      requests: Math.ceil(requests * share),
-      ...appendTimes
-    })
+    run: async (subject, contestant, topic, share) =>
+      await runLoad({
+        load: appendLoads[contestant.name] ?? 'produce',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        topicSettings: topicSettings(contestant),
+        valueBytes: 1024,
+        connections,
+        inFlight,
+        warmupRequests: Math.ceil(requests * share / 5),
+        requests: Math.ceil(requests * share),
+        ...appendTimes
+      })
   }
 }
 
@@ -200,50 +265,57 @@ function commitCase (connections: number, requests: number): Case {
     metrics: [metrics.cpuPerMessage, metrics.requests, metrics.p50, metrics.p99],
     runsOfOurs: connections <= 8 ? 2 : 1,
     bytes: requests * 200,
-    run: async (subject, contestant, topic, share) => await runLoad({
-      load: 'commit',
-      port: subject.port,
-      serverPid: subject.server.pid,
-      topic,
-      // Kafka keeps what it was told: both have to be said.
-      offsetsTopicSettings: contestant.name === 'kafka' ? { 'flush.messages': contestant.flush === 'always' ? '1' : '9223372036854775807' } : {},
-      connections,
-      warmupRequests: Math.ceil(requests * share / 5),
-      requests: Math.ceil(requests * share),
-      secondsMax: 10
-    })
+    run: async (subject, contestant, topic, share) =>
+      await runLoad({
+        load: 'commit',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        // Kafka keeps what it was told: both have to be said.
+        offsetsTopicSettings: contestant.name === 'kafka'
+          ? { 'flush.messages': contestant.flush === 'always' ? '1' : '9223372036854775807' }
+          : {},
+        connections,
+        warmupRequests: Math.ceil(requests * share / 5),
+        requests: Math.ceil(requests * share),
+        secondsMax: 10
+      })
   }
 }
 
 /** Kafka has one topic for all transactions, whether those who use it want it synced or not. */
-const coordinatorSettings = ({ name, flush }: Contestant): Readonly<Record<string, string>> => name === 'kafka' ? { 'flush.messages': flush === 'always' ? '1' : '9223372036854775807' } : {}
+const coordinatorSettings = ({ name, flush }: Contestant): Readonly<Record<string, string>> =>
+  name === 'kafka' ? { 'flush.messages': flush === 'always' ? '1' : '9223372036854775807' } : {}
 
 /** 100 messages of 1 KiB in each transaction, on all partitions. */
 function transactionCase (partitions: number, connections: number, transactions: number): Case {
   const recordsPerTransaction = Math.ceil(100 / partitions)
   return {
     row: 'transactions',
-    title: `transactions of ${recordsPerTransaction * partitions} messages of 1 KiB, ${partitions === 1 ? '1 partition' : `${partitions} partitions`}, ${connections === 1 ? '1 producer' : `${connections} producers`}`,
+    title: `transactions of ${recordsPerTransaction * partitions} messages of 1 KiB, ${
+      partitions === 1 ? '1 partition' : `${partitions} partitions`
+    }, ${connections === 1 ? '1 producer' : `${connections} producers`}`,
     settings: { partitions, connections, transactions },
     contestants: [...servers(['kafka', 'ringmq'], 'os'), ...servers(['kafka', 'ringmq'], 'always')],
     metrics: [metrics.cpuPerMessage, metrics.p50, metrics.p99],
     runsOfOurs: 1,
     bytes: transactions * 102_400,
-    run: async (subject, contestant, topic, share) => await runLoad({
-      load: 'transactions',
-      port: subject.port,
-      serverPid: subject.server.pid,
-      topic,
-      topicSettings: topicSettings(contestant),
-      coordinatorSettings: coordinatorSettings(contestant),
-      valueBytes: 1024,
-      partitions,
-      connections,
-      recordsPerTransaction,
-      warmupTransactions: Math.ceil(transactions * share / 4),
-      transactions: Math.ceil(transactions * share),
-      secondsMax: 15
-    })
+    run: async (subject, contestant, topic, share) =>
+      await runLoad({
+        load: 'transactions',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        topicSettings: topicSettings(contestant),
+        coordinatorSettings: coordinatorSettings(contestant),
+        valueBytes: 1024,
+        partitions,
+        connections,
+        recordsPerTransaction,
+        warmupTransactions: Math.ceil(transactions * share / 4),
+        transactions: Math.ceil(transactions * share),
+        secondsMax: 15
+      })
   }
 }
 
@@ -257,19 +329,20 @@ function transactionLatencyCase (transactions: number): Case {
     metrics: [metrics.p50, metrics.p99],
     runsOfOurs: 1,
     bytes: transactions * 102_400,
-    run: async (subject, contestant, topic, share) => await runLoad({
-      load: 'transaction-latency',
-      port: subject.port,
-      serverPid: subject.server.pid,
-      topic,
-      topicSettings: topicSettings(contestant),
-      coordinatorSettings: coordinatorSettings(contestant),
-      valueBytes: 1024,
-      recordsPerTransaction: 100,
-      perSecond: 20,
-      warmupTransactions: Math.ceil(transactions * share / 4),
-      transactions: Math.ceil(transactions * share)
-    })
+    run: async (subject, contestant, topic, share) =>
+      await runLoad({
+        load: 'transaction-latency',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        topicSettings: topicSettings(contestant),
+        coordinatorSettings: coordinatorSettings(contestant),
+        valueBytes: 1024,
+        recordsPerTransaction: 100,
+        perSecond: 20,
+        warmupTransactions: Math.ceil(transactions * share / 4),
+        transactions: Math.ceil(transactions * share)
+      })
   }
 }
 
@@ -284,16 +357,17 @@ function latencyCase (messages: number): Case {
     runsOfOurs: 1,
     bytes: messages * 1100,
     warmUpShare: 1,
-    run: async (subject, contestant, topic, share) => await runLoad({
-      load: contestant.name === 'redis' ? 'redis-latency' : 'latency',
-      port: subject.port,
-      serverPid: subject.server.pid,
-      topic,
-      valueBytes: 1024,
-      perSecond: 1000,
-      warmupMessages: Math.ceil(messages / 10),
-      messages: Math.ceil(messages * share)
-    })
+    run: async (subject, contestant, topic, share) =>
+      await runLoad({
+        load: contestant.name === 'redis' ? 'redis-latency' : 'latency',
+        port: subject.port,
+        serverPid: subject.server.pid,
+        topic,
+        valueBytes: 1024,
+        perSecond: 1000,
+        warmupMessages: Math.ceil(messages / 10),
+        messages: Math.ceil(messages * share)
+      })
   }
 }
 
@@ -303,23 +377,107 @@ export function allCases (smoke: boolean): Case[] {
   const plain = servers(['kafka', 'limit', 'ringmq'], 'os')
   const cases: Case[] = []
   for (const partitions of [1, 8]) {
-    cases.push(produceCase('produce-1k', 'produce 1 KiB batched, Java client, acks=all', javaProduce, partitions, 1024, size(500_000), servers(['kafka', 'tansu', 'limit', ...usualOurs], 'os')))
-    cases.push(produceCase('produce-1k-synced', 'produce 1 KiB batched, Java client, acks=all, synced but for Kafka', javaProduce, partitions, 1024, size(500_000), [...servers(['kafka'], 'os'), ...servers(['limit', 'ringmq'], 'always')]))
-    cases.push(produceCase('produce-100b', 'produce 100 B batched, Java client, acks=all', javaProduce, partitions, 100, size(5_000_000), plain))
-    cases.push(fetchCase('fetch-1k', 'fetch 1 KiB messages from the start, Java client', javaFetch, partitions, size(2_000_000), plain))
-    cases.push(produceCase('produce-franz', 'produce 1 KiB batched, franz-go, acks=all', franzProduce, partitions, 1024, size(1_000_000), plain))
-    cases.push(fetchCase('fetch-franz', 'fetch 1 KiB messages from the start, franz-go', franzFetch, partitions, size(2_000_000), servers(['kafka', 'ringmq'], 'os')))
-    for (const maxBytes of [2 ** 20, 2 ** 18, 2 ** 16]) cases.push(rawFetchCase(partitions, maxBytes, size(1_000_000), smoke ? 1 : 4))
+    cases.push(
+      produceCase(
+        'produce-1k',
+        'produce 1 KiB batched, Java client, acks=all',
+        javaProduce,
+        partitions,
+        1024,
+        size(500_000),
+        servers(['kafka', 'tansu', 'limit', ...usualOurs], 'os')
+      )
+    )
+    cases.push(
+      produceCase(
+        'produce-1k-synced',
+        'produce 1 KiB batched, Java client, acks=all, synced but for Kafka',
+        javaProduce,
+        partitions,
+        1024,
+        size(500_000),
+        [...servers(['kafka'], 'os'), ...servers(['limit', 'ringmq'], 'always')]
+      )
+    )
+    cases.push(
+      produceCase(
+        'produce-100b',
+        'produce 100 B batched, Java client, acks=all',
+        javaProduce,
+        partitions,
+        100,
+        size(5_000_000),
+        plain
+      )
+    )
+    cases.push(
+      fetchCase(
+        'fetch-1k',
+        'fetch 1 KiB messages from the start, Java client',
+        javaFetch,
+        partitions,
+        size(2_000_000),
+        plain
+      )
+    )
+    cases.push(
+      produceCase(
+        'produce-franz',
+        'produce 1 KiB batched, franz-go, acks=all',
+        franzProduce,
+        partitions,
+        1024,
+        size(1_000_000),
+        plain
+      )
+    )
+    cases.push(
+      fetchCase(
+        'fetch-franz',
+        'fetch 1 KiB messages from the start, franz-go',
+        franzFetch,
+        partitions,
+        size(2_000_000),
+        servers(['kafka', 'ringmq'], 'os')
+      )
+    )
+    for (const maxBytes of [2 ** 20, 2 ** 18, 2 ** 16]) {
+      cases.push(rawFetchCase(partitions, maxBytes, size(1_000_000), smoke ? 1 : 4))
+    }
   }
-  for (const [connections, inFlight, requests, synced] of [[1, 1, 60_000, 10_000], [8, 1, 150_000, 40_000], [64, 1, 250_000, 100_000], [64, 5, 500_000, 200_000]] as const) {
+  for (
+    const [connections, inFlight, requests, synced] of [
+      [1, 1, 60_000, 10_000],
+      [8, 1, 150_000, 40_000],
+      [64, 1, 250_000, 100_000],
+      [64, 5, 500_000, 200_000]
+    ] as const
+  ) {
     cases.push(oneRecordCase('one-record', 'os', connections, inFlight, size(requests)))
     cases.push(oneRecordCase('one-record-synced', 'always', connections, inFlight, size(synced)))
   }
   cases.push(rawProduceCase(size(66_000)))
   cases.push(commitCase(8, size(150_000)), commitCase(64, size(250_000)))
-  for (const partitions of [1, 8]) cases.push(transactionCase(partitions, 1, size(10_000)), transactionCase(partitions, 8, size(20_000)))
+  for (const partitions of [1, 8]) {
+    cases.push(transactionCase(partitions, 1, size(10_000)), transactionCase(partitions, 8, size(20_000)))
+  }
   cases.push(transactionLatencyCase(size(300)))
   cases.push(latencyCase(size(15_000)))
-  const order = ['produce-1k', 'produce-1k-synced', 'produce-raw', 'produce-100b', 'fetch-1k', 'fetch-raw', 'one-record', 'one-record-synced', 'offset-commit', 'transactions', 'transaction-latency', 'latency', 'produce-franz', 'fetch-franz']
+  const order = [
+    'produce-1k',
+    'produce-1k-synced',
+    'produce-raw',
+    'produce-100b',
+    'fetch-1k',
+    'fetch-raw',
+    'one-record',
+    'one-record-synced',
+    'offset-commit',
+    'transactions',
+    'transaction-latency',
+    'latency',
+    'produce-franz',
+    'fetch-franz'
+  ]
   return cases.toSorted((a, b) => order.indexOf(a.row) - order.indexOf(b.row))
 }

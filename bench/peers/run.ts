@@ -14,31 +14,43 @@ const options = benchOptions()
 const cases = allCases(options.smoke)
 const rows = [...new Set([...cases.map(({ row }) => row), 'startup'])]
 for (const row of options.rows) if (!rows.includes(row)) throw new Error(`row ${row} is none of ${rows.join(', ')}`)
-for (const name of options.servers) if (!serverNames.includes(name as ServerName)) throw new Error(`server ${name} is none of ${serverNames.join(', ')}`)
+for (const name of options.servers) {
+  if (!serverNames.includes(name as ServerName)) throw new Error(`server ${name} is none of ${serverNames.join(', ')}`)
+}
 const caseNames = [...new Set(cases.flatMap(({ name }) => name ?? []))]
-for (const name of options.names) if (!caseNames.includes(name)) throw new Error(`case ${name} is none of ${caseNames.join(', ')}`)
+for (const name of options.names) {
+  if (!caseNames.includes(name)) throw new Error(`case ${name} is none of ${caseNames.join(', ')}`)
+}
 
 const results = new Results('peers', options)
-const contestants = new Contestants(options.smoke ? { messages: 0, requests: 0 } : { messages: 8_000_000, requests: 200_000 }, !options.smoke)
+const contestants = new Contestants(
+  options.smoke ? { messages: 0, requests: 0 } : { messages: 8_000_000, requests: 200_000 },
+  !options.smoke
+)
 /** Peers that are missing or did not start. */
 const absent = new Set<ServerName>()
 let topics = 0
 
 /** One run; the first of a case has another one before it, as warm-up. */
 async function measure (work: Case, contestant: Contestant, number: number): Promise<Result> {
-  return await results.measure(work.row, { ...work.settings, server: contestant.name, flush: contestant.flush }, async () => {
-    const subject = await contestants.start(contestant).catch((error: unknown) => {
-      absent.add(contestant.name)
-      throw error
-    })
-    const topic = (): string => `bench-${process.pid}-${topics++}`
-    if (number === 0) await work.run(subject, contestant, topic(), work.warmUpShare ?? 0.2)
-    if (!options.smoke) {
-      settleDisk()
-      warmMemory(work.bytes * 1.3)
-    }
-    return await work.run(subject, contestant, topic(), 1)
-  }, number)
+  return await results.measure(
+    work.row,
+    { ...work.settings, server: contestant.name, flush: contestant.flush },
+    async () => {
+      const subject = await contestants.start(contestant).catch((error: unknown) => {
+        absent.add(contestant.name)
+        throw error
+      })
+      const topic = (): string => `bench-${process.pid}-${topics++}`
+      if (number === 0) await work.run(subject, contestant, topic(), work.warmUpShare ?? 0.2)
+      if (!options.smoke) {
+        settleDisk()
+        warmMemory(work.bytes * 1.3)
+      }
+      return await work.run(subject, contestant, topic(), 1)
+    },
+    number
+  )
 }
 
 /** All rounds of one case. A peer that fails is left out of the remaining rounds. @throws when RingMQ or the limit fails */
@@ -54,12 +66,18 @@ async function runCase (work: Case): Promise<Map<string, Result[]>> {
           const number = round * work.runsOfOurs + run
           const line = await measure(work, contestant, number)
           byContestant.set(label, [...byContestant.get(label) ?? [], line])
-          process.stderr.write(`${work.title}: ${label}, run ${number + 1}: ${Math.round(line.messagesPerSecond)} msg/s\n`)
+          process.stderr.write(
+            `${work.title}: ${label}, run ${number + 1}: ${Math.round(line.messagesPerSecond)} msg/s\n`
+          )
         }
       } catch (error) {
         if (isOurs(contestant.name) || contestant.name === 'limit') throw error
         failed.add(contestant)
-        process.stderr.write(`left out: ${absent.has(contestant.name) ? contestant.name : `${label} in "${work.title}"`}: ${(error as Error).message}\n`)
+        process.stderr.write(
+          `left out: ${absent.has(contestant.name) ? contestant.name : `${label} in "${work.title}"`}: ${
+            (error as Error).message
+          }\n`
+        )
         await contestants.discard(contestant)
       }
     }
@@ -71,12 +89,19 @@ try {
   for (const row of rows) {
     if (!wants(options.rows, row)) continue
     const done = []
-    const chosen = cases.filter(work => work.row === row && (work.name === undefined || wants(options.names, work.name)))
+    const chosen = cases.filter(work =>
+      work.row === row && (work.name === undefined || wants(options.names, work.name))
+    )
     for (const work of chosen) done.push({ work, results: await runCase(work) })
     await contestants.stop('but-kafka')
     if (row === 'startup') {
       await contestants.stop('all')
-      console.log(`\n### ${row}\n\n${await startupTable(results, { ...options, servers: ['kafka', 'ringmq'].filter(name => wants(options.servers, name)) })}`)
+      console.log(
+        `\n### ${row}\n\n${await startupTable(results, {
+          ...options,
+          servers: ['kafka', 'ringmq'].filter(name => wants(options.servers, name))
+        })}`
+      )
     } else console.log(`\n### ${row}\n\n${markdownTable(done)}`)
   }
 } finally {

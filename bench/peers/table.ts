@@ -23,7 +23,10 @@ const titles: Record<ServerName, string> = {
 /** More ratios than these get tables of their own. */
 const ratiosBesideMax = 4
 
-interface MeasuredCase { readonly work: Case, readonly results: CaseResults }
+interface MeasuredCase {
+  readonly work: Case
+  readonly results: CaseResults
+}
 
 interface Column {
   readonly title: string
@@ -49,8 +52,14 @@ function ratiosOf (ours: Contestant, all: readonly Contestant[]): Column[] {
 
 function table (cases: readonly MeasuredCase[], columns: readonly Column[]): string {
   const text = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
-  const body = cases.flatMap(({ work, results }) => work.metrics.map(metric => text([work.title, metric.name, ...columns.map(({ cell }) => cell(metric, results))])))
-  return [text(['work', 'figure', ...columns.map(({ title }) => title)]), `|${'---|'.repeat(columns.length + 2)}`, ...body].join('\n')
+  const body = cases.flatMap(({ work, results }) =>
+    work.metrics.map(metric => text([work.title, metric.name, ...columns.map(({ cell }) => cell(metric, results))]))
+  )
+  return [
+    text(['work', 'figure', ...columns.map(({ title }) => title)]),
+    `|${'---|'.repeat(columns.length + 2)}`,
+    ...body
+  ].join('\n')
 }
 
 /**
@@ -58,13 +67,26 @@ function table (cases: readonly MeasuredCase[], columns: readonly Column[]): str
  * A few ratios stand beside the figures; many follow them, in one table for each way to start RingMQ.
  */
 export function markdownTable (cases: readonly MeasuredCase[]): string {
-  const contestants = cases[0]!.work.contestants.filter(contestant => cases.some(({ results }) => results.has(labelOf(contestant))))
+  const contestants = cases[0]!.work.contestants.filter(contestant =>
+    cases.some(({ results }) => results.has(labelOf(contestant)))
+  )
   const figures = contestants.map((contestant): Column => ({
     title: titleOf(contestant, contestants),
-    cell: (metric, results) => { const own = results.get(labelOf(contestant)); return own === undefined ? '–' : metric.of(own) }
+    cell: (metric, results) => {
+      const own = results.get(labelOf(contestant))
+      return own === undefined ? '–' : metric.of(own)
+    }
   }))
-  const ours = contestants.filter(({ name }) => isOurs(name)).map(own => ({ title: titleOf(own, contestants), ratios: ratiosOf(own, contestants) }))
-  const beside = ours.flatMap(({ title, ratios }) => ratios.map(ratio => ({ ...ratio, title: `${title} ${ratio.title}` })))
+  const ours = contestants.filter(({ name }) => isOurs(name)).map(own => ({
+    title: titleOf(own, contestants),
+    ratios: ratiosOf(own, contestants)
+  }))
+  const beside = ours.flatMap(({ title, ratios }) =>
+    ratios.map(ratio => ({ ...ratio, title: `${title} ${ratio.title}` }))
+  )
   if (beside.length <= ratiosBesideMax) return table(cases, [...figures, ...beside])
-  return [table(cases, figures), ...ours.map(({ title, ratios }) => `${title} ÷ each of the others:\n\n${table(cases, ratios)}`)].join('\n\n')
+  return [
+    table(cases, figures),
+    ...ours.map(({ title, ratios }) => `${title} ÷ each of the others:\n\n${table(cases, ratios)}`)
+  ].join('\n\n')
 }

@@ -22,10 +22,29 @@ export async function startTansu (engine: keyof typeof engines, mayBuild: boolea
   if (!existsSync(program)) {
     if (!mayBuild) throw new Error('.peers/tansu/bin/tansu is missing, and a smoke run does not build it')
     process.stderr.write(`building Tansu ${tansuVersion}, which takes many minutes\n`)
-    await runProgram('cargo', ['install', 'tansu', '--version', tansuVersion, '--locked', '--features', 'dynostore,libsql', '--root', root], { withinMs: 3_600_000 })
+    await runProgram('cargo', [
+      'install',
+      'tansu',
+      '--version',
+      tansuVersion,
+      '--locked',
+      '--features',
+      'dynostore,libsql',
+      '--root',
+      root
+    ], { withinMs: 3_600_000 })
   }
   const port = await freePort()
   const address = `tcp://127.0.0.1:${port}`
-  const args = ['broker', '--listener-url', address, '--advertised-listener-url', address, '--storage-engine', engines[engine], '--silent']
+  const args = [
+    'broker',
+    '--listener-url',
+    address,
+    '--advertised-listener-url',
+    address,
+    '--storage-engine',
+    engines[engine],
+    '--silent'
+  ]
   return await startIsolated({ name: `tansu-${engine}`, program, args, env: {}, port }, answersKafka)
 }

@@ -44,7 +44,9 @@ interface Connection {
   step: 'read' | 'append' | 'answer'
 }
 
-interface Event extends HeapItem { readonly happen: () => void }
+interface Event extends HeapItem {
+  readonly happen: () => void
+}
 
 export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
   const { addresses, connectionsPerThread, partitionsPerThread, roundTripUs, requestsPerThread, seed } = arrivals
@@ -53,7 +55,8 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
   const events = new Heap<Event>()
   let [nowUs, cpuUs, answered, planned] = [0, 0, 0, 0]
 
-  const after = (us: number, happen: () => void): void => events.add({ id: planned++, rank: nowUs + us, place: 0, happen })
+  const after = (us: number, happen: () => void): void =>
+    events.add({ id: planned++, rank: nowUs + us, place: 0, happen })
 
   function sendNext (connection: Connection): void {
     connection.step = 'read'
@@ -93,7 +96,12 @@ export function simulate (arrivals: Arrivals, costs: Costs): Prediction {
   for (let index = 0; index < threads.length * connectionsPerThread; index++) {
     const partition = index % (threads.length * partitionsPerThread)
     const home = threads[partition % threads.length]!
-    sendNext({ edge: addresses ? home : threads[Math.floor(chance.next() * threads.length)]!, home, partition, step: 'read' })
+    sendNext({
+      edge: addresses ? home : threads[Math.floor(chance.next() * threads.length)]!,
+      home,
+      partition,
+      step: 'read'
+    })
   }
   for (let event = events.first!; answered < threads.length * requestsPerThread; event = events.first!) {
     events.remove(event)

@@ -8,10 +8,13 @@ const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:909
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
 console.log('ready')
 
-await client.retryingConsumer({ group: 'mailing', topics: ['orders'] }).run(async ({ key, value, attempt }, { abandoned }) => {
-  const { id, workMs, failures = 0 } = JSON.parse(value)
-  await sleep(workMs, undefined, { signal: abandoned }) // your work
-  if (attempt <= failures) throw new Error('the mail server refused it')
-  await client.producer().send({ topic: 'receipts', key, value: String(id) })
-  console.log(`done ${id}`)
-}, { concurrency: 10 })
+await client.retryingConsumer({ group: 'mailing', topics: ['orders'] }).run(
+  async ({ key, value, attempt }, { abandoned }) => {
+    const { id, workMs, failures = 0 } = JSON.parse(value)
+    await sleep(workMs, undefined, { signal: abandoned }) // your work
+    if (attempt <= failures) throw new Error('the mail server refused it')
+    await client.producer().send({ topic: 'receipts', key, value: String(id) })
+    console.log(`done ${id}`)
+  },
+  { concurrency: 10 }
+)

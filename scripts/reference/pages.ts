@@ -6,7 +6,11 @@ import { type Link, typeSection } from './type-markdown.ts'
 
 export const folder = 'docs/reference/sdk'
 /** What programs import, and the file behind it. */
-export const modules = { ringmq: 'src/index.ts', 'ringmq/client': 'src/client/index.ts', 'ringmq/jobs': 'src/jobs/index.ts' } as const
+export const modules = {
+  ringmq: 'src/index.ts',
+  'ringmq/client': 'src/client/index.ts',
+  'ringmq/jobs': 'src/jobs/index.ts'
+} as const
 
 interface Topic {
   readonly title: string
@@ -23,18 +27,37 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   producers: {
     title: 'Producers',
-    about: 'They send messages: at once, in order, [later](../../guides/delayed-messages.md), or with a [transaction](../../guides/transactions.md) here or [elsewhere](../../guides/half-messages.md).',
+    about:
+      'They send messages: at once, in order, [later](../../guides/delayed-messages.md), or with a [transaction](../../guides/transactions.md) here or [elsewhere](../../guides/half-messages.md).',
     types: [
-      'Producer', 'ProducerOptions', 'SendBatchError', 'OrderedProducer', 'OrderedProducerOptions', 'DelayedProducer', 'TransactionProducer',
+      'Producer',
+      'ProducerOptions',
+      'SendBatchError',
+      'OrderedProducer',
+      'OrderedProducerOptions',
+      'DelayedProducer',
+      'TransactionProducer',
       'TransactionOptions'
     ]
   },
   consumers: {
     title: 'Consumers',
-    about: 'They read messages, as members of a group or, as a reader, alone. [sdk.md](../../guides/sdk.md#consumers) is the guide, and [retries.md](../../guides/retries.md) the one for messages that fail.',
+    about:
+      'They read messages, as members of a group or, as a reader, alone. [sdk.md](../../guides/sdk.md#consumers) is the guide, and [retries.md](../../guides/retries.md) the one for messages that fail.',
     types: [
-      'Consumer', 'ConsumerOptions', 'TransactionalConsumer', 'TransactionalConsumerOptions', 'RetryingConsumer', 'RetryingConsumerOptions', 'GroupOptions',
-      'DeadLetters', 'DeadLettersOptions', 'Reader', 'ReaderOptions', 'GroupConsumer', 'DeserializerOptions'
+      'Consumer',
+      'ConsumerOptions',
+      'TransactionalConsumer',
+      'TransactionalConsumerOptions',
+      'RetryingConsumer',
+      'RetryingConsumerOptions',
+      'GroupOptions',
+      'DeadLetters',
+      'DeadLettersOptions',
+      'Reader',
+      'ReaderOptions',
+      'GroupConsumer',
+      'DeserializerOptions'
     ]
   },
   admin: {
@@ -44,7 +67,8 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   diagnostics: {
     title: 'Diagnostics',
-    about: 'The events that the SDK publishes with `node:diagnostics_channel`. [tracing.md](../../guides/tracing.md#diagnostics-channels) is the guide.',
+    about:
+      'The events that the SDK publishes with `node:diagnostics_channel`. [tracing.md](../../guides/tracing.md#diagnostics-channels) is the guide.',
     types: ['SendEvent', 'ProcessEvent', 'CommitEvent', 'FailureEvent', 'ConnectionEvent', 'RequestRetryEvent']
   },
   broker: {
@@ -54,8 +78,19 @@ const topics: Readonly<Record<string, Topic>> = {
   },
   jobs: {
     title: 'Job library',
-    about: 'A job queue inside a program: `import { JobQueue } from \'ringmq/jobs\'`. [job-library.md](../../guides/job-library.md) is the guide.',
-    types: ['JobQueue', 'JobQueueOptions', 'Task', 'MemoryStorage', 'SQLiteStorage', 'RedisStorage', 'MySQLStorage', 'BrokerStorage', 'JobStorage']
+    about:
+      "A job queue inside a program: `import { JobQueue } from 'ringmq/jobs'`. [job-library.md](../../guides/job-library.md) is the guide.",
+    types: [
+      'JobQueue',
+      'JobQueueOptions',
+      'Task',
+      'MemoryStorage',
+      'SQLiteStorage',
+      'RedisStorage',
+      'MySQLStorage',
+      'BrokerStorage',
+      'JobStorage'
+    ]
   }
 }
 
@@ -77,14 +112,26 @@ export function referencePages (): Map<string, string> {
   try {
     const placed = place(types)
     const missing = [...types.exports.keys()].filter(name => !placed.has(name))
-    if (missing.length > 0) throw new Error(`${missing.join(', ')}: exported, but on no page of ${folder}; add them to a topic in scripts/reference/pages.ts`)
+    if (missing.length > 0) {
+      throw new Error(
+        `${
+          missing.join(', ')
+        }: exported, but on no page of ${folder}; add them to a topic in scripts/reference/pages.ts`
+      )
+    }
     const bare = [...placed.values()].flatMap(({ type: { name, doc, calls } }) => [
-      ...doc.text === '' ? [name] : [], ...calls.filter(call => call.doc.text === '' && call.title.startsWith(`${name}.`)).map(({ title }) => title)
+      ...doc.text === '' ? [name] : [],
+      ...calls.filter(call => call.doc.text === '' && call.title.startsWith(`${name}.`)).map(({ title }) => title)
     ])
     if (bare.length > 0) throw new Error(`${bare.join(', ')}: there is no comment that says what it does`)
     const pages = Object.entries(topics).map(([page, { title, about }]): [string, string] => {
-      const link: Link = name => placed.has(name) ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${name.toLowerCase()}` : undefined
-      const sections = [...placed.values()].filter(each => each.page === page).map(({ type }) => typeSection(type, link))
+      const link: Link = name =>
+        placed.has(name)
+          ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${name.toLowerCase()}`
+          : undefined
+      const sections = [...placed.values()].filter(each => each.page === page).map(({ type }) =>
+        typeSection(type, link)
+      )
       return [`${folder}/${page}.md`, [`# ${title}`, note, about, ...sections].join('\n\n') + '\n']
     })
     return new Map([[`${folder}/README.md`, contents(placed, types.exports)], ...pages])
@@ -113,11 +160,20 @@ function contents (placed: Placed, exports: ReadonlyMap<string, readonly string[
     '# Reference of the SDK',
     note,
     'Every class, function, option and type that programs can use. The guides begin at [sdk.md](../../guides/sdk.md).',
-    ['| page | content |', '|---|---|', ...Object.entries(topics).map(([page, { title, about }]) => `| [${title}](${page}.md) | ${about} |`)].join('\n'),
+    [
+      '| page | content |',
+      '|---|---|',
+      ...Object.entries(topics).map(([page, { title, about }]) => `| [${title}](${page}.md) | ${about} |`)
+    ].join('\n'),
     '## All names',
     [
-      '| name | import from | page |', '|---|---|---|',
-      ...names.map(name => `| [\`${name}\`](${placed.get(name)!.page}.md#${name.toLowerCase()}) | ${(exports.get(name) ?? []).map(module => `\`${module}\``).join(', ')} | ${topics[placed.get(name)!.page]!.title} |`)
+      '| name | import from | page |',
+      '|---|---|---|',
+      ...names.map(name =>
+        `| [\`${name}\`](${placed.get(name)!.page}.md#${name.toLowerCase()}) | ${
+          (exports.get(name) ?? []).map(module => `\`${module}\``).join(', ')
+        } | ${topics[placed.get(name)!.page]!.title} |`
+      )
     ].join('\n')
   ].join('\n\n') + '\n'
 }

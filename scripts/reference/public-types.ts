@@ -1,8 +1,29 @@
 /** Reads what programs can import, with its comments, from the sources: the compiler tells types and comments, this picks what belongs in a reference. */
 import { resolve } from 'node:path'
-import { isClassDeclaration, isFunctionDeclaration, isInterfaceDeclaration, isPropertySignatureDeclaration, isTypeAliasDeclaration } from 'typescript-native/ast/is'
-import type { ClassDeclaration, FunctionDeclaration, MethodDeclaration, Node, ParameterDeclaration, TypeNode } from 'typescript-native/ast'
-import { API, type Checker, isUnionType, type Project, type Symbol as TypeSymbol, SymbolFlags, TypeFormatFlags } from 'typescript-native/sync'
+import {
+  isClassDeclaration,
+  isFunctionDeclaration,
+  isInterfaceDeclaration,
+  isPropertySignatureDeclaration,
+  isTypeAliasDeclaration
+} from 'typescript-native/ast/is'
+import type {
+  ClassDeclaration,
+  FunctionDeclaration,
+  MethodDeclaration,
+  Node,
+  ParameterDeclaration,
+  TypeNode
+} from 'typescript-native/ast'
+import {
+  API,
+  type Checker,
+  isUnionType,
+  type Project,
+  type Symbol as TypeSymbol,
+  SymbolFlags,
+  TypeFormatFlags
+} from 'typescript-native/sync'
 
 /** A comment, by its parts. */
 export interface Doc {
@@ -89,14 +110,18 @@ export class PublicTypes {
     const made = [...symbol.getMembers().values()].find(({ flags }) => (flags & SymbolFlags.Constructor) !== 0)
     const isMadeByPrograms = made !== undefined && !this.#isInternal(made)
     const interfaces = this.#interfaces(node)
-    const demanded = new Set(interfaces.flatMap(each => this.#members(this.#symbols.get(each)!)).map(member => member.name))
+    const demanded = new Set(
+      interfaces.flatMap(each => this.#members(this.#symbols.get(each)!)).map(member => member.name)
+    )
     const members = this.#members(symbol).filter(member => !demanded.has(member.name))
     const doc = this.#doc(symbol)
     // Otherwise the comment on the constructor says who makes it.
     const maker = made === undefined || isMadeByPrograms ? [] : [this.#doc(made).text]
-    return this.#described(name, { ...doc, text: [doc.text, ...maker].join('\n\n').trim() }, {
-      members, interfaces, calls: isMadeByPrograms ? this.#construction(name, made) : [], places: [node]
-    })
+    return this.#described(
+      name,
+      { ...doc, text: [doc.text, ...maker].join('\n\n').trim() },
+      { members, interfaces, calls: isMadeByPrograms ? this.#construction(name, made) : [], places: [node] }
+    )
   }
 
   #plainType (name: string, symbol: TypeSymbol): PublicType {
@@ -108,11 +133,22 @@ export class PublicTypes {
 
   /** @param places  where the names that it mentions are known */
   #described (name: string, doc: Doc, { members = [], calls = [], interfaces = [], declaration, places }: {
-    members?: readonly TypeSymbol[], calls?: readonly Call[], interfaces?: readonly string[], declaration?: string | undefined, places: readonly Node[]
+    members?: readonly TypeSymbol[]
+    calls?: readonly Call[]
+    interfaces?: readonly string[]
+    declaration?: string | undefined
+    places: readonly Node[]
   }): PublicType {
-    const properties = members.flatMap(member => this.#property(member)).sort((a, b) => Number(a.isOptional) - Number(b.isOptional))
+    const properties = members.flatMap(member => this.#property(member)).sort((a, b) =>
+      Number(a.isOptional) - Number(b.isOptional)
+    )
     const allCalls = [...calls, ...members.flatMap(member => this.#method(name, member))]
-    const texts = [...allCalls.map(({ signature }) => signature), ...properties.map(({ type }) => type), declaration ?? '', ...interfaces]
+    const texts = [
+      ...allCalls.map(({ signature }) => signature),
+      ...properties.map(({ type }) => type),
+      declaration ?? '',
+      ...interfaces
+    ]
     return {
       name,
       doc,
@@ -121,7 +157,9 @@ export class PublicTypes {
       calls: allCalls,
       isDisposable: members.some(member => member.name.includes('asyncDispose')),
       interfaces,
-      mentions: this.#mentions(texts.join('\n'), [...places, ...members.flatMap(member => this.#nodes(member))]).filter(each => each !== name)
+      mentions: this.#mentions(texts.join('\n'), [...places, ...members.flatMap(member => this.#nodes(member))]).filter(
+        each => each !== name
+      )
     }
   }
 
@@ -136,11 +174,18 @@ export class PublicTypes {
 
   #doc (symbol: TypeSymbol): Doc {
     // The compiler leaves the names of links as plain words.
-    const links = new Set(this.#nodes(symbol).flatMap(node => Array.from(node.getFullText().matchAll(/\{@link (\w+)\}/g), ([, name]) => name!)))
-    const marked = (text: string): string => links.size === 0 ? text : text.replace(new RegExp(`(?<!\`)\\b(${[...links].join('|')})\\b(?!\`)`, 'g'), '`$1`')
+    const links = new Set(
+      this.#nodes(symbol).flatMap(node =>
+        Array.from(node.getFullText().matchAll(/\{@link (\w+)\}/g), ([, name]) => name!)
+      )
+    )
+    const marked = (text: string): string =>
+      links.size === 0 ? text : text.replace(new RegExp(`(?<!\`)\\b(${[...links].join('|')})\\b(?!\`)`, 'g'), '`$1`')
     return {
       text: marked(symbol.getDocumentationComment(this.#checker)),
-      tags: symbol.getJsDocTags(this.#checker).map(({ name, text }) => [name, name === 'example' ? text ?? '' : marked(text ?? '')])
+      tags: symbol.getJsDocTags(this.#checker).map((
+        { name, text }
+      ) => [name, name === 'example' ? text ?? '' : marked(text ?? '')])
     }
   }
 
@@ -150,14 +195,21 @@ export class PublicTypes {
     if (!isClassDeclaration(node) && !isInterfaceDeclaration(node) && !isTypeAliasDeclaration(node)) return []
     const type = this.#checker.getDeclaredTypeOfSymbol(symbol)
     const members = this.#checker.getPropertiesOfType(type)
-    if (isTypeAliasDeclaration(node) && (isUnionType(type) || !members.every(member => this.#nodes(member).some(isPropertySignatureDeclaration)))) return []
+    if (
+      isTypeAliasDeclaration(node) &&
+      (isUnionType(type) || !members.every(member => this.#nodes(member).some(isPropertySignatureDeclaration)))
+    ) return []
     const isOwnMember = (member: TypeSymbol): boolean => this.#nodes(member).some(({ parent }) => parent === node)
-    return members.filter(member => !member.name.startsWith('#') && this.#nodes(member).length > 0 && !this.#isInternal(member))
+    return members.filter(member =>
+      !member.name.startsWith('#') && this.#nodes(member).length > 0 && !this.#isInternal(member)
+    )
       .sort((a, b) => Number(isOwnMember(a)) - Number(isOwnMember(b)))
   }
 
   #interfaces ({ heritageClauses }: ClassDeclaration): string[] {
-    const names = (heritageClauses ?? []).filter(clause => clause.getText().startsWith('implements')).flatMap(({ types }) => types.map(type => type.getText()))
+    const names = (heritageClauses ?? []).filter(clause => clause.getText().startsWith('implements')).flatMap((
+      { types }
+    ) => types.map(type => type.getText()))
     return names.filter(name => this.#symbols.has(name))
   }
 
@@ -167,10 +219,20 @@ export class PublicTypes {
 
   #property (member: TypeSymbol): Property[] {
     const node = this.#nodes(member)[0] as Node & { readonly type?: TypeNode, readonly modifiers?: readonly Node[] }
-    if ((member.flags & SymbolFlags.Method) !== 0 || node.modifiers?.some(modifier => modifier.getText() === 'override') === true) return []
-    const type = node.type === undefined ? this.#checker.typeToString(this.#checker.getTypeOfSymbol(member)) : this.#typeText(node.type)
+    if (
+      (member.flags & SymbolFlags.Method) !== 0 ||
+      node.modifiers?.some(modifier => modifier.getText() === 'override') === true
+    ) return []
+    const type = node.type === undefined
+      ? this.#checker.typeToString(this.#checker.getTypeOfSymbol(member))
+      : this.#typeText(node.type)
     const isOptional = (member.flags & SymbolFlags.Optional) !== 0
-    return [{ name: member.name, isOptional, type: isOptional ? type.replace(/ \| undefined$/, '').replace(/^\((.*)\)$/s, '$1') : type, doc: this.#doc(member) }]
+    return [{
+      name: member.name,
+      isOptional,
+      type: isOptional ? type.replace(/ \| undefined$/, '').replace(/^\((.*)\)$/s, '$1') : type,
+      doc: this.#doc(member)
+    }]
   }
 
   #method (type: string, member: TypeSymbol): Call[] {
@@ -184,31 +246,46 @@ export class PublicTypes {
   /** One without a comment is for the module itself. */
   #construction (type: string, made: TypeSymbol): Call[] {
     const doc = this.#doc(made)
-    return doc.text === '' && doc.tags.length === 0 ? [] : [this.#call('', `new ${type}`, this.#nodes(made)[0] as MethodDeclaration, doc)]
+    return doc.text === '' && doc.tags.length === 0
+      ? []
+      : [this.#call('', `new ${type}`, this.#nodes(made)[0] as MethodDeclaration, doc)]
   }
 
   #call (owner: string, name: string, node: MethodDeclaration | FunctionDeclaration, doc: Doc): Call {
-    const generic = node.typeParameters === undefined ? '' : `<${node.typeParameters.map(each => each.getText()).join(', ')}>`
+    const generic = node.typeParameters === undefined
+      ? ''
+      : `<${node.typeParameters.map(each => each.getText()).join(', ')}>`
     const result = node.type === undefined ? '' : `: ${this.#typeText(node.type)}`
     return {
       title: `${owner}${name}(${node.parameters.map(({ name }) => name.getText()).join(', ')})`,
-      signature: `${name}${generic}(${node.parameters.map(parameter => this.#parameter(parameter)).join(', ')})${result}`,
+      signature: `${name}${generic}(${
+        node.parameters.map(parameter => this.#parameter(parameter)).join(', ')
+      })${result}`,
       doc
     }
   }
 
   #parameter ({ name, type, questionToken, initializer }: ParameterDeclaration): string {
-    return `${name.getText()}${questionToken === undefined && initializer === undefined ? '' : '?'}: ${this.#typeText(type!)}`
+    return `${name.getText()}${questionToken === undefined && initializer === undefined ? '' : '?'}: ${
+      this.#typeText(type!)
+    }`
   }
 
   /** As it is written, unless that asks for what a program does not see. */
   #typeText (node: TypeNode): string {
     const text = node.getText()
-    return /\btypeof\b|\w\['/.test(text) ? this.#checker.typeToString(this.#checker.getTypeFromTypeNode(node), undefined, typeFormat).replaceAll('<ArrayBufferLike>', '') : text
+    return /\btypeof\b|\w\['/.test(text)
+      ? this.#checker.typeToString(this.#checker.getTypeFromTypeNode(node), undefined, typeFormat).replaceAll(
+        '<ArrayBufferLike>',
+        ''
+      )
+      : text
   }
 
   #declaration (symbol: TypeSymbol, node: Node): string {
-    return isTypeAliasDeclaration(node) ? `type ${symbol.name} = ${this.#typeText(node.type)}` : `const ${node.getText()}`
+    return isTypeAliasDeclaration(node)
+      ? `type ${symbol.name} = ${this.#typeText(node.type)}`
+      : `const ${node.getText()}`
   }
 
   #mentions (text: string, places: readonly Node[]): string[] {
@@ -217,7 +294,10 @@ export class PublicTypes {
       for (const place of this.#symbols.has(name) ? [] : places) {
         const found = this.#checker.resolveName(name, SymbolFlags.Type, place)
         const symbol = found === undefined ? undefined : this.#real(found)
-        if (symbol === undefined || this.#nodes(symbol).length === 0 || (symbol.flags & SymbolFlags.TypeParameter) !== 0 || this.#isInternal(symbol)) continue
+        if (
+          symbol === undefined || this.#nodes(symbol).length === 0 ||
+          (symbol.flags & SymbolFlags.TypeParameter) !== 0 || this.#isInternal(symbol)
+        ) continue
         this.#symbols.set(name, symbol)
         break
       }
@@ -226,6 +306,7 @@ export class PublicTypes {
   }
 }
 
-const typeFormat = TypeFormatFlags.InTypeAlias | TypeFormatFlags.NoTruncation | TypeFormatFlags.UseSingleQuotesForStringLiteralType
+const typeFormat = TypeFormatFlags.InTypeAlias | TypeFormatFlags.NoTruncation |
+  TypeFormatFlags.UseSingleQuotesForStringLiteralType
 
 const isOwn = (node: Node): boolean => node.getSourceFile().fileName.startsWith(resolve('src'))

@@ -4,7 +4,10 @@ import { type Call, type Doc, type Property, type PublicType, typeNames } from '
 /** Returns where a type is explained, as seen from the page; undefined for types of others. */
 export type Link = (name: string) => string | undefined
 
-export function typeSection ({ name, doc, declaration, properties, calls, isDisposable, interfaces }: PublicType, link: Link): string {
+export function typeSection (
+  { name, doc, declaration, properties, calls, isDisposable, interfaces }: PublicType,
+  link: Link
+): string {
   return [
     `## ${name}`,
     prose(doc.text),
@@ -23,7 +26,11 @@ function callSection ({ title, signature, doc }: Call, link: Link, type: string)
 }
 
 function table (properties: readonly Property[], link: Link): string {
-  const rows = properties.map(({ name, isOptional, type, doc }) => `| \`${name}${isOptional ? '?' : ''}\` | ${typeCell(type, link)} | ${prose(doc.text).replace(/\s+/g, ' ').replaceAll('|', '\\|')} |`)
+  const rows = properties.map(({ name, isOptional, type, doc }) =>
+    `| \`${name}${isOptional ? '?' : ''}\` | ${typeCell(type, link)} | ${
+      prose(doc.text).replace(/\s+/g, ' ').replaceAll('|', '\\|')
+    } |`
+  )
   return ['| name | type | meaning |', '|---|---|---|', ...rows].join('\n')
 }
 
@@ -40,7 +47,10 @@ function details ({ tags }: Doc): string[] {
   const lines = [
     ...of('param').map(text => text.replace(/^(\w+)\s+/, '`$1`: ')),
     ...of('returns').map(text => `Returns ${text}`),
-    ...of('throws').map(text => text.replace(/^(\w+)\s*/, (_, name: string) => /Error$/.test(name) ? `Throws \`${name}\`: ` : `Throws ${name} `).replace(/: $/, ''))
+    ...of('throws').map(text =>
+      text.replace(/^(\w+)\s*/, (_, name: string) => /Error$/.test(name) ? `Throws \`${name}\`: ` : `Throws ${name} `)
+        .replace(/: $/, '')
+    )
   ]
   return [lines.map(text => `- ${prose(text).replace(/\s+/g, ' ')}`).join('\n'), ...of('example').map(code)]
 }

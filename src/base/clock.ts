@@ -1,9 +1,9 @@
 /** Tells the time. This is the one home of wall-clock and monotonic time: everything else is handed a Clock, so that tests can hand out virtual time. */
 export interface Clock {
   /** Milliseconds since 1970, for timestamps that users see. May jump. */
-  wallMs (): number
+  wallMs(): number
   /** Milliseconds since some fixed moment, with fractions, for deadlines and durations. Never goes back, and is the same on all threads of a process. */
-  monotonicMs (): number
+  monotonicMs(): number
 }
 
 /** Each thread counts from its own start. */

@@ -14,9 +14,9 @@ export type Post = <M extends Message>(message: NoInfer<M>) => void
 
 export interface Effect {
   /** Starts the work. It may finish at once (call `post` before it returns) or later. Never throws: failures are posted. */
-  run (post: Post): void
+  run(post: Post): void
 }
 
 export interface EffectSink {
-  effect (effect: Effect): void
+  effect(effect: Effect): void
 }

@@ -2,9 +2,9 @@
 
 export interface Chance {
   /** A uniform number in [0, 1). */
-  next (): number
+  next(): number
   /** A uniform uint32. */
-  uint32 (): number
+  uint32(): number
 }
 
 /** By the global `crypto`, which costs a thread nothing before it is used. */

@@ -27,15 +27,23 @@ export const wheelId = (threads: number, thread: number): ActorId => threads + 3
 export const peersId = (threads: number, thread: number): ActorId => 2 * threads + 3 + thread as ActorId
 
 export type ReactorSpec =
-  | { readonly type: 'network' }
-  | { readonly type: 'votes' }
-  | { readonly type: 'controller' }
-  | { readonly type: 'groups' }
-  | { readonly type: 'wheel' }
-  | { readonly type: 'peers', readonly listen: ListenAt | undefined }
+  { readonly type: 'network' } |
+  { readonly type: 'votes' } |
+  { readonly type: 'controller' } |
+  { readonly type: 'groups' } |
+  { readonly type: 'wheel' } |
+  { readonly type: 'peers', readonly listen: ListenAt | undefined } |
   /** `optional`: the broker goes on without it if somebody else has the port. `ofThread`: at the thread's own address. */
-  | { readonly type: 'listener', readonly clients: 'kafka' | 'jobs', readonly host: string, readonly port: number, readonly reusePort: boolean, readonly optional?: boolean, readonly ofThread?: boolean }
-  | { readonly type: 'partition' } & PartitionSpec
+  {
+    readonly type: 'listener'
+    readonly clients: 'kafka' | 'jobs'
+    readonly host: string
+    readonly port: number
+    readonly reusePort: boolean
+    readonly optional?: boolean
+    readonly ofThread?: boolean
+  } |
+  { readonly type: 'partition' } & PartitionSpec
 
 /** Plain data that the broker hands to each thread. */
 export interface ReactorInit {

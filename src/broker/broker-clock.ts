@@ -26,26 +26,48 @@ export interface BrokerClock {
    * @example
    * await broker.clock.advance('8d') // messages of the first day are gone
    */
-  advance (duration: string | number): Promise<void>
+  advance(duration: string | number): Promise<void>
 }
 
 /** Returns the clock that `option` names. @throws ConfigError */
 export function openClock (option: unknown, { dataDir }: BrokerConfig): Clock {
   if (option === undefined) return systemClock
-  if (option !== 'manual') throw new ConfigError([`clock: ${JSON.stringify(option)} is not allowed; allowed: manual, or nothing for the clock of the system`])
-  if (dataDir !== 'memory') throw new ConfigError(['clock: "manual" is not allowed; allowed: only with dataDir: "memory", as the clock cannot be moved for the threads of other brokers'])
+  if (option !== 'manual') {
+    throw new ConfigError([
+      `clock: ${JSON.stringify(option)} is not allowed; allowed: manual, or nothing for the clock of the system`
+    ])
+  }
+  if (dataDir !== 'memory') {
+    throw new ConfigError([
+      'clock: "manual" is not allowed; allowed: only with dataDir: "memory", as the clock cannot be moved for the threads of other brokers'
+    ])
+  }
   return new ManualClock()
 }
 
 /** @param runtime  what runs on this thread; undefined: the broker has threads of its own */
 export function brokerClock (clock: Clock, runtime: LocalRuntime | undefined): BrokerClock {
   return {
-    get now () { return clock.wallMs() },
+    get now () {
+      return clock.wallMs()
+    },
     advance: async duration => {
-      if (!(clock instanceof ManualClock) || runtime === undefined) throw new Error("the broker goes by the clock of the system; start it with dataDir: 'memory' and clock: 'manual' to move its date")
+      if (!(clock instanceof ManualClock) || runtime === undefined) {
+        throw new Error(
+          "the broker goes by the clock of the system; start it with dataDir: 'memory' and clock: 'manual' to move its date"
+        )
+      }
       const ms = parseDuration(duration)
-      if (ms === undefined) throw new Error(`cannot move the date by ${inspect(duration)}; allowed: a duration such as '40d' or '5s', or a number of milliseconds from 0`)
-      if (clock.wallMs() + ms > wallMsMax) throw new Error(`cannot move the date by ${inspect(duration)}: there are no dates after the year 275760`)
+      if (ms === undefined) {
+        throw new Error(
+          `cannot move the date by ${
+            inspect(duration)
+          }; allowed: a duration such as '40d' or '5s', or a number of milliseconds from 0`
+        )
+      }
+      if (clock.wallMs() + ms > wallMsMax) {
+        throw new Error(`cannot move the date by ${inspect(duration)}: there are no dates after the year 275760`)
+      }
       clock.advance(ms)
       await runtime.followDate()
     }

@@ -30,7 +30,18 @@ import { Descriptors } from '../disk/descriptors.ts'
 import { canSharePort, holdPort, reservePort } from '../net/listener.ts'
 import { PeerCalls } from '../net/peers/peer-calls.ts'
 import { SocketTransport } from '../net/peers/socket-transport.ts'
-import { controllerName, groupsName, jobListenerName, listenerName, peersName, threadListenerName, votesName, wheelName, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
+import {
+  controllerName,
+  groupsName,
+  jobListenerName,
+  listenerName,
+  peersName,
+  threadListenerName,
+  votesName,
+  wheelName,
+  type ReactorInit,
+  type ReactorSpec
+} from './actor-specs.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import type { ActorSpec, Placer } from '../runtime/program.ts'
@@ -82,9 +93,9 @@ export interface Broker {
   /** Its date, which tests can move. */
   readonly clock: BrokerClock
   /** Stops the broker: it answers what is in flight, syncs, writes checkpoints, and frees the folder and the port. */
-  close (): Promise<void>
+  close(): Promise<void>
   /** {@link close}, for `await using`. */
-  [Symbol.asyncDispose] (): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 /** Starts a broker in this process: see `index.ts`. */
@@ -112,7 +123,12 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     hooks.onStuck?.()
   }
   const { isLow, max } = Descriptors.ofProcess()
-  if (isLow && !inMemory) log.logger.warn({ max }, `the broker may open only ${max} files and connections, and a partition needs up to three; raise the limit (ulimit -n, LimitNOFILE)`)
+  if (isLow && !inMemory) {
+    log.logger.warn(
+      { max },
+      `the broker may open only ${max} files and connections, and a partition needs up to three; raise the limit (ulimit -n, LimitNOFILE)`
+    )
+  }
   const stopped = new AbortController()
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between the choice of a free port and the threads' listening on it.
@@ -128,13 +144,20 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const init = place.then(found => reactorInit(config, threads, words, found))
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
-    const runtime = local ?? await Supervisor.start({ threads, program: reactorUrl(), init, edge, resourceLimits, onEvent })
-    const [{ directory, port, threadPorts, jobsPort, membership }, { broker, directoryId, raftAddress }] = await Promise.all([place, init])
+    const runtime = local ??
+      await Supervisor.start({ threads, program: reactorUrl(), init, edge, resourceLimits, onEvent })
+    const [{ directory, port, threadPorts, jobsPort, membership }, { broker, directoryId, raftAddress }] = await Promise
+      .all([place, init])
     let discovery: Discovery
     try {
       await placeActors(runtime, config, { port, threadPorts, jobsPort, mayMissJobs, threads })
       discovery = await openDiscovery({
-        config, membership, directoryId, address: raftAddress ?? { host: '', port: 0 }, logger: log.logger, metrics: discoveryMetrics(new MetricRow(words, 0))
+        config,
+        membership,
+        directoryId,
+        address: raftAddress ?? { host: '', port: 0 },
+        logger: log.logger,
+        metrics: discoveryMetrics(new MetricRow(words, 0))
       })
     } catch (error) {
       await runtime.close()
@@ -161,7 +184,12 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
           if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped in order')
-          else log.logger.warn({ tookMs }, 'RingMQ has stopped, but not all logs could be closed: the next start checks them')
+          else {
+            log.logger.warn(
+              { tookMs },
+              'RingMQ has stopped, but not all logs could be closed: the next start checks them'
+            )
+          }
           await log.close()
         })()
         return closing
@@ -174,12 +202,20 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       else hooks.onFolderLost()
     })
     const { host, nodeId, clusterId } = broker
-    log.logger.info({ clients: formatAddress({ host, port: broker.port }), cluster: clusterId, nodeId, threads, tookMs: Math.round(systemClock.monotonicMs() - startMs) }, 'RingMQ is ready')
+    log.logger.info({
+      clients: formatAddress({ host, port: broker.port }),
+      cluster: clusterId,
+      nodeId,
+      threads,
+      tookMs: Math.round(systemClock.monotonicMs() - startMs)
+    }, 'RingMQ is ready')
     return running
   } catch (error) {
     stopped.abort(error)
     // Elsewhere the caller tells it, on the same terminal.
-    if (loggerOptions(config).file !== undefined) log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
+    if (loggerOptions(config).file !== undefined) {
+      log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
+    }
     // Not a clean stop: whatever the last run left stays as it was found.
     await place.then(async ({ directory }) => await directory?.close(false), () => {})
     await log.close()
@@ -223,12 +259,21 @@ async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPort
   try {
     const port = await reservePort(config.bindAddr, config.bindPort)
     const threadPorts = config.threadAddresses && threads > 1 ? await reserveThreadPorts(config, port, threads) : []
-    if (config.bindPort === 0) for (const one of [port, ...threadPorts]) heldPorts.use(holdPort(config.bindAddr, one))
+    if (config.bindPort === 0) {
+      for (const one of [port, ...threadPorts]) heldPorts.use(holdPort(config.bindAddr, one))
+    }
     const jobsPort = await reserveJobsPort(config, port, mayMissJobs, logger)
     // Not before: a start that fails here is one line of the command.
     logger.info(startFields(version, config, port), 'RingMQ starts')
     const membership = await findMembership({
-      config, directory, calls: peerCalls(logger), logger: withListener(logger, onNews), signal, chance: cryptoChance, client: advertised(config, port), features: featureRange
+      config,
+      directory,
+      calls: peerCalls(logger),
+      logger: withListener(logger, onNews),
+      signal,
+      chance: cryptoChance,
+      client: advertised(config, port),
+      features: featureRange
     })
     return { directory, port, threadPorts, jobsPort, membership }
   } catch (error) {
@@ -237,15 +282,33 @@ async function findPlace (config: BrokerConfig, { threads, mayMissJobs, heldPort
   }
 }
 
-async function reserveThreadPorts ({ bindAddr, bindPort, threadPort, advertisedPort, jobsPort, raftAddr }: BrokerConfig, port: number, threads: number): Promise<number[]> {
+async function reserveThreadPorts (
+  { bindAddr, bindPort, threadPort, advertisedPort, jobsPort, raftAddr }: BrokerConfig,
+  port: number,
+  threads: number
+): Promise<number[]> {
   const first = threadPort === 0 && bindPort !== 0 ? port + 1 : threadPort
   const wanted = first === 0 ? [] : Array.from({ length: threads }, (_, thread) => first + thread)
   const taken = new Map([[port, 'bind_port'], [jobsPort, 'jobs_port'], [parseAddress(raftAddr)?.port, 'raft_addr']])
   for (const one of wanted) {
-    const problem = one > portMax ? `the last port is ${portMax}` : taken.has(one) ? `${taken.get(one)} has it` : undefined
-    if (problem !== undefined) throw new Error(`the threads need the ports ${first} to ${wanted.at(-1)}, but not ${one}, as ${problem}; choose others with thread_port`)
+    const problem = one > portMax
+      ? `the last port is ${portMax}`
+      : taken.has(one)
+      ? `${taken.get(one)} has it`
+      : undefined
+    if (problem !== undefined) {
+      throw new Error(
+        `the threads need the ports ${first} to ${
+          wanted.at(-1)
+        }, but not ${one}, as ${problem}; choose others with thread_port`
+      )
+    }
   }
-  if (threadPort === 0 && advertisedPort + threads > portMax) throw new Error(`clients would find the threads behind port ${advertisedPort}, and the last port is ${portMax}; choose another advertised_port, or thread_port`)
+  if (threadPort === 0 && advertisedPort + threads > portMax) {
+    throw new Error(
+      `clients would find the threads behind port ${advertisedPort}, and the last port is ${portMax}; choose another advertised_port, or thread_port`
+    )
+  }
   const ports: number[] = []
   while (ports.length < threads) {
     const reserved = await reservePort(bindAddr, wanted[ports.length] ?? 0)
@@ -256,10 +319,17 @@ async function reserveThreadPorts ({ bindAddr, bindPort, threadPort, advertisedP
 }
 
 /** @returns 0 if the job queue is not to be served, or cannot be and nobody asked for it */
-async function reserveJobsPort ({ bindAddr, jobsPort }: BrokerConfig, kafkaPort: number, mayMissJobs: boolean, logger: Logger): Promise<number> {
+async function reserveJobsPort (
+  { bindAddr, jobsPort }: BrokerConfig,
+  kafkaPort: number,
+  mayMissJobs: boolean,
+  logger: Logger
+): Promise<number> {
   if (jobsPort === 0) return 0
   try {
-    if (jobsPort === kafkaPort) throw Object.assign(new Error('the port is that of Kafka clients'), { code: 'EADDRINUSE', port: jobsPort })
+    if (jobsPort === kafkaPort) {
+      throw Object.assign(new Error('the port is that of Kafka clients'), { code: 'EADDRINUSE', port: jobsPort })
+    }
     return await reservePort(bindAddr, jobsPort)
   } catch (error) {
     if (!mayMissJobs || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
@@ -269,10 +339,19 @@ async function reserveJobsPort ({ bindAddr, jobsPort }: BrokerConfig, kafkaPort:
 }
 
 function peerCalls (logger: Logger): PeerCalls {
-  return new PeerCalls({ transport: new SocketTransport({ assemblyBytesMax: callBytesMax }), scheduler: nodeScheduler, logger })
+  return new PeerCalls({
+    transport: new SocketTransport({ assemblyBytesMax: callBytesMax }),
+    scheduler: nodeScheduler,
+    logger
+  })
 }
 
-function reactorInit (config: BrokerConfig, threads: number, words: SharedArrayBuffer, { directory, port, threadPorts, membership }: Place): ReactorInit {
+function reactorInit (
+  config: BrokerConfig,
+  threads: number,
+  words: SharedArrayBuffer,
+  { directory, port, threadPorts, membership }: Place
+): ReactorInit {
   const identity = { nodeId: membership.nodeId, clusterId: membership.clusterId, ...advertised(config, port) }
   return {
     config,
@@ -283,7 +362,9 @@ function reactorInit (config: BrokerConfig, threads: number, words: SharedArrayB
     poolSize: poolSize(),
     broker: identity,
     // Whoever maps the broker's port elsewhere maps those behind it in the same way. Ports that the system has chosen do not follow each other.
-    threadPorts: config.threadPort === 0 && config.bindPort !== 0 ? threadPorts.map(own => own + identity.port - port) : threadPorts,
+    threadPorts: config.threadPort === 0 && config.bindPort !== 0
+      ? threadPorts.map(own => own + identity.port - port)
+      : threadPorts,
     bootId: directory?.bootId ?? '',
     membership,
     // A broker in memory has no folder, but registers as the founder of its cluster.
@@ -297,12 +378,19 @@ function reactorInit (config: BrokerConfig, threads: number, words: SharedArrayB
 
 /** Runs everything on this thread. Only then does it load what reactors run. */
 async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime> {
-  const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([import('../runtime/local-runtime.ts'), import('./reactor.ts'), import('./reactor-ports.ts')])
+  const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
+    import('../runtime/local-runtime.ts'),
+    import('./reactor.ts'),
+    import('./reactor-ports.ts')
+  ])
   return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, edge })
 }
 
 async function openDirectory (config: BrokerConfig): Promise<DataDirectory> {
-  const [{ DataDirectory }, { diskQuotas, RealDisk }] = await Promise.all([import('../disk/data-directory.ts'), import('../disk/disk.ts')])
+  const [{ DataDirectory }, { diskQuotas, RealDisk }] = await Promise.all([
+    import('../disk/data-directory.ts'),
+    import('../disk/disk.ts')
+  ])
   const disk = new RealDisk(diskQuotas(poolSize(), threadsOf(config)))
   return await DataDirectory.open({ path: config.dataDir, disk, chance: cryptoChance, lock: true })
 }
@@ -317,7 +405,14 @@ function poolSize (): number {
 }
 
 /** The order of the calls gives the actors the ids that the reactors know: behind those of the network actors. */
-async function placeActors (placer: Placer, config: BrokerConfig, { port, threadPorts, jobsPort, mayMissJobs, threads }: Omit<Place, 'directory' | 'membership'> & { mayMissJobs: boolean, threads: number }): Promise<void> {
+async function placeActors (
+  placer: Placer,
+  config: BrokerConfig,
+  { port, threadPorts, jobsPort, mayMissJobs, threads }: Omit<Place, 'directory' | 'membership'> & {
+    mayMissJobs: boolean
+    threads: number
+  }
+): Promise<void> {
   const listeners = canSharePort ? threads : 1
   const raft = raftAddresses(config)
   const place = async (name: string, spec: ReactorSpec, thread = 0): Promise<void> => {
@@ -331,14 +426,48 @@ async function placeActors (placer: Placer, config: BrokerConfig, { port, thread
     ...Array.from({ length: threads }, (_, thread) => place(wheelName(thread), { type: 'wheel' }, thread)),
     ...raft === undefined
       ? []
-      : Array.from({ length: threads }, (_, thread) =>
-        place(peersName(thread), { type: 'peers', listen: thread < listeners ? { ...raft.bind, reusePort: listeners > 1 } : undefined }, thread)),
-    ...Array.from({ length: listeners }, (_, thread) =>
-      place(listenerName(thread), { type: 'listener', clients: 'kafka', host: config.bindAddr, port, reusePort: listeners > 1 }, thread)),
+      : Array.from(
+        { length: threads },
+        (_, thread) =>
+          place(peersName(thread), {
+            type: 'peers',
+            listen: thread < listeners ? { ...raft.bind, reusePort: listeners > 1 } : undefined
+          }, thread)
+      ),
+    ...Array.from(
+      { length: listeners },
+      (_, thread) =>
+        place(listenerName(thread), {
+          type: 'listener',
+          clients: 'kafka',
+          host: config.bindAddr,
+          port,
+          reusePort: listeners > 1
+        }, thread)
+    ),
     ...threadPorts.map(async (own, thread) =>
-      await place(threadListenerName(thread), { type: 'listener', clients: 'kafka', host: config.bindAddr, port: own, reusePort: false, ofThread: true }, thread)),
+      await place(threadListenerName(thread), {
+        type: 'listener',
+        clients: 'kafka',
+        host: config.bindAddr,
+        port: own,
+        reusePort: false,
+        ofThread: true
+      }, thread)
+    ),
     // On one thread: a port that several may share can be shared by two brokers, too.
-    ...jobsPort === 0 ? [] : [place(jobListenerName, { type: 'listener', clients: 'jobs', host: config.bindAddr, port: jobsPort, reusePort: false, optional: mayMissJobs })]
+    ...jobsPort === 0
+      ? []
+      : [
+        place(jobListenerName, {
+          type: 'listener',
+          clients: 'jobs',
+          host: config.bindAddr,
+          port: jobsPort,
+          reusePort: false,
+          optional: mayMissJobs
+        })
+      ]
   ])
 }
 
@@ -349,7 +478,10 @@ function advertised ({ advertisedAddr, advertisedPort, bindAddr }: BrokerConfig,
 }
 
 function discoveryMetrics (row: MetricRow): DiscoveryMetrics {
-  return { registered: yes => row.set(metrics.discoveryRegistered, yes ? 1 : 0), failed: () => row.add(metrics.discoveryFailures) }
+  return {
+    registered: yes => row.set(metrics.discoveryRegistered, yes ? 1 : 0),
+    failed: () => row.add(metrics.discoveryFailures)
+  }
 }
 
 /** The module that threads run, with this file's own ending: `.ts` from a checkout, `.js` when built. */

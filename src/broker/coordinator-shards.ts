@@ -17,14 +17,19 @@ import { LogEntries } from '../replica/log-entries.ts'
 
 /** What the log of such a partition comes to. */
 export type CoordinatedEntries = LogEntries<GroupEntry, GroupTable> | LogEntries<TransactionEntry, TransactionTable>
-export type Shard = CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator> | CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
+export type Shard =
+  CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator> |
+  CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
 
 /** @param holds  see `heldBy`. @returns undefined: it is an ordinary partition */
 export function coordinatedEntries (holds: string | undefined): CoordinatedEntries | undefined {
   switch (holds) {
-    case groupsTopic.holds: return new LogEntries<GroupEntry, GroupTable>(new GroupTable())
-    case transactionsTopic.holds: return new LogEntries<TransactionEntry, TransactionTable>(new TransactionTable())
-    default: return undefined
+    case groupsTopic.holds:
+      return new LogEntries<GroupEntry, GroupTable>(new GroupTable())
+    case transactionsTopic.holds:
+      return new LogEntries<TransactionEntry, TransactionTable>(new TransactionTable())
+    default:
+      return undefined
   }
 }
 
@@ -36,7 +41,9 @@ export interface ShardParts {
 }
 
 export function openShard (
-  entries: CoordinatedEntries, options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>, { chance, clock, network }: ShardParts
+  entries: CoordinatedEntries,
+  options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
+  { chance, clock, network }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const wallMs = (): number => clock.wallMs()
@@ -63,7 +70,13 @@ export function openShard (
     ...options,
     entries,
     coordinate: (host, inheritedAtMs) => new TransactionCoordinator({
-      controller, network, term: replica.term, wallMs, inheritedAtMs, table: host.machine, decisions: host
+      controller,
+      network,
+      term: replica.term,
+      wallMs,
+      inheritedAtMs,
+      table: host.machine,
+      decisions: host
     }),
     takes: isTransactionMessage,
     needsNoLog: () => false

@@ -9,15 +9,35 @@ type Value = string | number | boolean | readonly string[] | null
 
 /** Settings that have a counterpart in the broker's configuration. */
 const others: ReadonlyArray<[name: string, type: ValueType, setting: keyof BrokerConfig, doc: string]> = [
-  ['auto.create.topics.enable', 'boolean', 'autoCreateTopics', 'Whether a topic is made when a client first asks for it.'],
+  [
+    'auto.create.topics.enable',
+    'boolean',
+    'autoCreateTopics',
+    'Whether a topic is made when a client first asks for it.'
+  ],
   ['num.partitions', 'int', 'numPartitions', 'Partitions of a topic that was created without saying how many.'],
-  ['default.replication.factor', 'int', 'defaultReplicationFactor', 'Replicas of a topic that was created without saying how many.'],
+  [
+    'default.replication.factor',
+    'int',
+    'defaultReplicationFactor',
+    'Replicas of a topic that was created without saying how many.'
+  ],
   ['socket.request.max.bytes', 'int', 'maxRequestBytes', 'Largest request; a larger one closes its connection.'],
   ['max.connections', 'int', 'maxConnections', 'Connections at one time.'],
   ['connections.max.idle.ms', 'long', 'connectionIdleTimeoutMs', 'A connection that is idle for this long is closed.'],
   ['broker.rack', 'string', 'rack', 'Where the broker stands.'],
-  ['broker.session.timeout.ms', 'int', 'brokerSessionMs', 'A broker that its cluster has not heard of for this long leads no partitions.'],
-  ['replica.lag.time.max.ms', 'long', 'replicaLagMsMax', 'A follower that has been behind for this long is not in sync.'],
+  [
+    'broker.session.timeout.ms',
+    'int',
+    'brokerSessionMs',
+    'A broker that its cluster has not heard of for this long leads no partitions.'
+  ],
+  [
+    'replica.lag.time.max.ms',
+    'long',
+    'replicaLagMsMax',
+    'A follower that has been behind for this long is not in sync.'
+  ],
   ['log.dirs', 'list', 'dataDir', 'The folder of all data.']
 ]
 
@@ -31,20 +51,49 @@ const constants: ReadonlyArray<[name: string, type: ValueType, value: string, do
   ['inter.broker.protocol.version', 'string', '4.3', 'The version of Kafka that clients may take this broker for.']
 ]
 
-export function describedSettings (config: BrokerConfig, { nodeId, host, port }: BrokerIdentity): ReadonlyMap<string, DescribedSetting> {
+export function describedSettings (
+  config: BrokerConfig,
+  { nodeId, host, port }: BrokerIdentity
+): ReadonlyMap<string, DescribedSetting> {
   const defaults = brokerConfig()
-  const ofConfig = (setting: keyof BrokerConfig): Pick<DescribedSetting, 'value' | 'fallback'> => ({ value: text(config[setting]), fallback: text(defaults[setting]) })
-  const own = (name: string, type: ValueType, value: string, doc: string): DescribedSetting => ({ name, type, value, fallback: null, doc })
+  const ofConfig = (setting: keyof BrokerConfig): Pick<DescribedSetting, 'value' | 'fallback'> => ({
+    value: text(config[setting]),
+    fallback: text(defaults[setting])
+  })
+  const own = (name: string, type: ValueType, value: string, doc: string): DescribedSetting => ({
+    name,
+    type,
+    value,
+    fallback: null,
+    doc
+  })
   const settings: DescribedSetting[] = [
     own('node.id', 'int', String(nodeId), 'The number of this broker.'),
     own('broker.id', 'int', String(nodeId), 'The number of this broker.'),
-    own('listeners', 'list', `PLAINTEXT://${formatAddress({ host: config.bindAddr, port: config.bindPort })}`, 'Where the broker listens.'),
-    own('advertised.listeners', 'list', `PLAINTEXT://${formatAddress({ host, port })}`, 'Where clients are told to connect.'),
+    own(
+      'listeners',
+      'list',
+      `PLAINTEXT://${formatAddress({ host: config.bindAddr, port: config.bindPort })}`,
+      'Where the broker listens.'
+    ),
+    own(
+      'advertised.listeners',
+      'list',
+      `PLAINTEXT://${formatAddress({ host, port })}`,
+      'Where clients are told to connect.'
+    ),
     ...others.map(([name, type, setting, doc]) => ({ name, type, ...ofConfig(setting), doc })),
     ...constants.map(([name, type, value, doc]) => ({ name, type, value, fallback: value, doc })),
-    ...topicSettings.flatMap(({ brokerWide, type, fallback, doc }) => brokerWide === undefined
-      ? []
-      : [{ name: brokerWide, type, ...typeof fallback === 'string' ? { value: fallback, fallback } : ofConfig(fallback.setting), doc }])
+    ...topicSettings.flatMap(({ brokerWide, type, fallback, doc }) =>
+      brokerWide === undefined
+        ? []
+        : [{
+          name: brokerWide,
+          type,
+          ...typeof fallback === 'string' ? { value: fallback, fallback } : ofConfig(fallback.setting),
+          doc
+        }]
+    )
   ]
   return new Map(settings.map(setting => [setting.name, setting]))
 }

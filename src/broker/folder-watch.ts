@@ -19,7 +19,10 @@ export function watchFolder (directory: DataDirectory | undefined, logger: Logge
   const look = async (): Promise<void> => {
     if (!await directory.isThere()) {
       end()
-      logger.fatal({ path }, 'the data folder was removed or replaced; the broker stops, because it can no longer store anything')
+      logger.fatal(
+        { path },
+        'the data folder was removed or replaced; the broker stops, because it can no longer store anything'
+      )
       onLost()
       return
     }
@@ -27,7 +30,9 @@ export function watchFolder (directory: DataDirectory | undefined, logger: Logge
     if (hasRoom && !filled) logger.warn({ path }, 'the disk of the data folder is nearly full')
     hasRoom = filled
   }
-  const lookAgain = (): void => { look().catch(error => logger.warn({ path, error }, 'the data folder could not be checked')) }
+  const lookAgain = (): void => {
+    look().catch(error => logger.warn({ path, error }, 'the data folder could not be checked'))
+  }
   const timer = setInterval(lookAgain, checkMs).unref()
   const end = (): void => clearInterval(timer)
   lookAgain()

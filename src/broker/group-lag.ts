@@ -37,7 +37,9 @@ export class GroupLagReader {
 
   /** Returns undefined if it takes too long. Whoever asks while it reads gets the same answer. */
   async read (): Promise<GroupLags | undefined> {
-    this.#reading ??= this.#read().finally(() => { this.#reading = undefined })
+    this.#reading ??= this.#read().finally(() => {
+      this.#reading = undefined
+    })
     const late = Promise.withResolvers<undefined>()
     const timer = this.#network.onTimer(readMsMax, { timeUp: () => late.resolve(undefined) })
     return await Promise.race([this.#reading, late.promise]).finally(() => this.#network.cancelTimer(timer))
@@ -45,13 +47,23 @@ export class GroupLagReader {
 
   async #read (): Promise<GroupLags> {
     const { groups, omitted } = await this.#committed()
-    const read = groups.map(group => ({ groupId: group.groupId, topics: this.#topicsOf(group) })).filter(({ topics }) => topics.length > 0)
+    const read = groups.map(group => ({ groupId: group.groupId, topics: this.#topicsOf(group) })).filter(({ topics }) =>
+      topics.length > 0
+    )
     const wanted = new Map<PartitionImage, WantedPartition>()
     for (const { topics } of read) {
-      for (const { topic, offsets } of topics) for (const [index] of offsets) wanted.set(topic.partitions[index]!, { topic, index })
+      for (const { topic, offsets } of topics) {
+        for (const [index] of offsets) wanted.set(topic.partitions[index]!, { topic, index })
+      }
     }
     const ranges = await partitionRanges(this.#network, [...wanted.values()])
-    return { groups: read.map(({ groupId, topics }) => ({ groupId, topics: topics.map(committed => lagOf(committed, ranges)) })), omitted }
+    return {
+      groups: read.map(({ groupId, topics }) => ({
+        groupId,
+        topics: topics.map(committed => lagOf(committed, ranges))
+      })),
+      omitted
+    }
   }
 
   /** One coordinator after the other, as all together have room for so many partitions. */
@@ -72,7 +84,14 @@ export class GroupLagReader {
 
   async #ask (coordinator: ActorId, partitionsMax: number): Promise<Reply> {
     return await new Promise(resolve => {
-      this.#network.ask({ answered: (_part, reply) => resolve(reply) }, 0, coordinator, { kind: 'list-committed', partitionsMax }, 0, coordinatorMsMax)
+      this.#network.ask(
+        { answered: (_part, reply) => resolve(reply) },
+        0,
+        coordinator,
+        { kind: 'list-committed', partitionsMax },
+        0,
+        coordinatorMsMax
+      )
     })
   }
 
@@ -91,7 +110,11 @@ export class GroupLagReader {
 function lagOf ({ topic, offsets }: CommittedTopic, ranges: ReadonlyMap<PartitionImage, PartitionRange>): TopicLag {
   const partitions = offsets.map(([index, committed]) => {
     const range = ranges.get(topic.partitions[index]!)
-    return { index, committed, lag: range === undefined ? undefined : Math.max(0, range.end - Math.max(committed, range.start)) }
+    return {
+      index,
+      committed,
+      lag: range === undefined ? undefined : Math.max(0, range.end - Math.max(committed, range.start))
+    }
   })
   return { topic: topic.name, partitions }
 }

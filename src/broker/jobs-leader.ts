@@ -70,7 +70,9 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     this.#token = uint53(chance)
   }
 
-  get now (): number { return this.#network.now }
+  get now (): number {
+    return this.#network.now
+  }
 
   nextToken (): number {
     this.#token = this.#token % Number.MAX_SAFE_INTEGER + 1
@@ -176,17 +178,28 @@ export class JobsLeader implements JobsPort, TimeWaiter {
       answered: (_part, reply) => {
         this.#makeTopicAtMs = this.#network.now + makeTopicPauseMs
         const problem = reply.kind === 'topics-created' ? (reply as TopicsCreated).results[0]!.errorMessage : null
-        if (problem !== null && problem !== this.#problem) this.#logger.warn({ reason: problem }, 'the topic of the job queue cannot be made')
+        if (problem !== null && problem !== this.#problem) {
+          this.#logger.warn({ reason: problem }, 'the topic of the job queue cannot be made')
+        }
         this.#problem = problem
       }
     }
-    this.#network.ask(asker, 0, controller, { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs }, 0, 2 * makeTopicMs)
+    this.#network.ask(
+      asker,
+      0,
+      controller,
+      { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs },
+      0,
+      2 * makeTopicMs
+    )
   }
 }
 
 /** Nothing was done, and another leader may do it, or this one in a moment. */
 const refused: ReadonlySet<number> = new Set([
-  ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.THROTTLING_QUOTA_EXCEEDED
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.THROTTLING_QUOTA_EXCEEDED
 ])
 
 /** One question until it has its answer. */
@@ -209,7 +222,14 @@ class JobAttempt implements Asker {
   /** When it was given to a leader last. */
   #askedMs = 0
 
-  constructor (network: Network, jobs: JobsLeader, asker: JobAsker, part: number, question: JobQuestion, waitMs: number) {
+  constructor (
+    network: Network,
+    jobs: JobsLeader,
+    asker: JobAsker,
+    part: number,
+    question: JobQuestion,
+    waitMs: number
+  ) {
     this.#network = network
     this.#jobs = jobs
     this.#asker = asker
@@ -224,7 +244,9 @@ class JobAttempt implements Asker {
       claim.waitMs = Math.max(0, Math.ceil(this.#waitEndMs - this.#network.now))
     }
     this.#askedMs = this.#network.now
-    if (this.#jobs.askLeader(this, this.#question, Math.max(0, this.#waitEndMs - this.#network.now) + answerMsMax)) return
+    if (this.#jobs.askLeader(this, this.#question, Math.max(0, this.#waitEndMs - this.#network.now) + answerMsMax)) {
+      return
+    }
     this.#jobs.makeTopic()
     this.#askAgain()
   }
@@ -232,8 +254,9 @@ class JobAttempt implements Asker {
   answered (_part: number, reply: Reply): void {
     this.#jobs.settled(this)
     if (reply.kind === 'undeliverable') {
-      if (!isRepeatable(this.#question) && (reply as Undeliverable).reason !== 'mailbox-full') this.#asker.answered(this.#part, undefined)
-      else this.#askAgain()
+      if (!isRepeatable(this.#question) && (reply as Undeliverable).reason !== 'mailbox-full') {
+        this.#asker.answered(this.#part, undefined)
+      } else this.#askAgain()
     } else if (refused.has((reply as JobDone).errorCode)) this.#askAgain()
     else this.#asker.answered(this.#part, reply)
   }

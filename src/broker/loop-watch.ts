@@ -8,8 +8,8 @@ const observeMs = 1000
 
 export interface LoopWatchPorts {
   readonly clock: Clock
-  every (periodMs: number, callback: () => void): () => void
-  utilization (): number
+  every(periodMs: number, callback: () => void): () => void
+  utilization(): number
 }
 
 /**

@@ -41,7 +41,10 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   const hasOthers = membership.peers.length > 0
   const isGone = hasOthers && await logs.isLost(metadataTopicId, 0, true)
   if (isGone) {
-    logger.error({}, 'the metadata log is gone: it comes again from the other brokers, and until then this one does not vote')
+    logger.error(
+      {},
+      'the metadata log is gone: it comes again from the other brokers, and until then this one does not vote'
+    )
     await logs.notes(metadataTopicId, 0).write('surely')
   }
   let opened = await open(opening)
@@ -54,7 +57,9 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   }
   if (isNew) {
     // What is here of partitions that are others' by now, nobody else could tell.
-    const held = (await logs.held() as Map<TopicId, number[]>).entries().filter(([topicId]) => topicId !== metadataTopicId).toArray()
+    const held = (await logs.held() as Map<TopicId, number[]>).entries().filter(([topicId]) =>
+      topicId !== metadataTopicId
+    ).toArray()
     if ('entries' in opened) opened.entries.machine.held = () => held
   }
   if ('damage' in opened) throw new Unstartable(`the metadata log is damaged: ${opened.damage.reason}`)
@@ -64,13 +69,19 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
   return opened
 }
 
-async function open ({ config, membership, logs, replicas }: MetadataOpening): Promise<OpenedMetadata | { readonly damage: LogDamage }> {
+async function open (
+  { config, membership, logs, replicas }: MetadataOpening
+): Promise<OpenedMetadata | { readonly damage: LogDamage }> {
   const founders = membership.metadataInitialVoters
   const entries = new LogEntries<MetadataRecord, Metadata>(new Metadata(founders))
   const state = replicas.state(founders.map(({ member }) => member), entries)
   const ofTopics = logConfig(config, {})
   const metadataConfig: LogConfig = {
-    ...ofTopics, flush: 'always', retentionMs: -1, retentionBytes: -1, segmentBytesMax: Math.min(ofTopics.segmentBytesMax, segmentBytesMax)
+    ...ofTopics,
+    flush: 'always',
+    retentionMs: -1,
+    retentionBytes: -1,
+    segmentBytesMax: Math.min(ofTopics.segmentBytesMax, segmentBytesMax)
   }
   const opened = await logs.open(metadataTopicId, 0, metadataConfig, state)
   return opened.state === 'damaged' ? opened : { log: opened.log, state, entries }

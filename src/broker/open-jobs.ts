@@ -24,17 +24,33 @@ export interface OpenJobsOptions {
   readonly total: (metric: Metric, index?: number) => number
 }
 
-export function openJobs ({ context: { init, thread, threads }, config, ports: { clock, chance, sockets, descriptors }, network, metrics, logger, total }: OpenJobsOptions): JobsServer {
-  const server = new JobsServer({
-    connectionsMax: config.maxConnections,
-    descriptorShortage: descriptor => descriptors?.shortageAt(descriptor),
-    jobBytesMax: config.jobsMaxBytes,
-    memoryBytes,
-    process: { id: init.incarnation.toString(16).padStart(16, '0'), host: { name: hostname(), os: osVersion(), platform: machine() } },
-    uptimeSeconds: () => process.uptime(),
-    wallMs: () => clock.wallMs(),
+export function openJobs (
+  {
+    context: { init, thread, threads },
+    config,
+    ports: { clock, chance, sockets, descriptors },
+    network,
+    metrics,
+    logger,
     total
-  }, { port: new JobsLeader(network, peersId(threads, thread), chance, logger), metrics, logger, sockets })
+  }: OpenJobsOptions
+): JobsServer {
+  const server = new JobsServer(
+    {
+      connectionsMax: config.maxConnections,
+      descriptorShortage: descriptor => descriptors?.shortageAt(descriptor),
+      jobBytesMax: config.jobsMaxBytes,
+      memoryBytes,
+      process: {
+        id: init.incarnation.toString(16).padStart(16, '0'),
+        host: { name: hostname(), os: osVersion(), platform: machine() }
+      },
+      uptimeSeconds: () => process.uptime(),
+      wallMs: () => clock.wallMs(),
+      total
+    },
+    { port: new JobsLeader(network, peersId(threads, thread), chance, logger), metrics, logger, sockets }
+  )
   network.otherClients = server
   return server
 }

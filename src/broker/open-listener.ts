@@ -15,16 +15,31 @@ export interface ListenerParts {
 }
 
 /** @returns undefined: the broker goes on without it. @throws Unstartable  it does not */
-export async function openListener ({ host, port, reusePort, optional, ofThread }: Extract<ReactorSpec, { type: 'listener' }>, { ports, logger, accept, isStart }: ListenerParts): Promise<{ close (): void } | undefined> {
+export async function openListener (
+  { host, port, reusePort, optional, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
+  { ports, logger, accept, isStart }: ListenerParts
+): Promise<{ close(): void } | undefined> {
   try {
-    return await ports.listen({ host, port, reusePort, accept, onError: error => logger.warn({ reason: error.message }, 'cannot accept a client\'s connection') })
+    return await ports.listen({
+      host,
+      port,
+      reusePort,
+      accept,
+      onError: error => logger.warn({ reason: error.message }, "cannot accept a client's connection")
+    })
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     if (optional === true) {
       logger.warn({ port }, jobsPortTaken)
       return undefined
     }
-    if (ofThread === true && isStart) throw new Unstartable(`another program listens on ${formatAddress({ host, port })}, which a thread of this broker needs; choose other ports with thread_port`)
+    if (ofThread === true && isStart) {
+      throw new Unstartable(
+        `another program listens on ${
+          formatAddress({ host, port })
+        }, which a thread of this broker needs; choose other ports with thread_port`
+      )
+    }
     throw error
   }
 }

@@ -43,15 +43,24 @@ function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'f
   const own = topic['ringmq.flush'] as LogConfig['flush'] | undefined
   const [messages, everyMs] = [number(config, topic, 'flush.messages'), number(config, topic, 'flush.ms')]
   if (own !== undefined || logFlush === 'always') return { flush: own ?? logFlush, flushIntervalMs: logFlushIntervalMs }
-  if (messages < Number.MAX_SAFE_INTEGER || everyMs === 0) return { flush: 'always', flushIntervalMs: logFlushIntervalMs }
+  if (messages < Number.MAX_SAFE_INTEGER || everyMs === 0) {
+    return { flush: 'always', flushIntervalMs: logFlushIntervalMs }
+  }
   if (everyMs === Number.MAX_SAFE_INTEGER) return { flush: logFlush, flushIntervalMs: logFlushIntervalMs }
-  return { flush: 'interval', flushIntervalMs: logFlush === 'interval' ? Math.min(everyMs, logFlushIntervalMs) : everyMs }
+  return {
+    flush: 'interval',
+    flushIntervalMs: logFlush === 'interval' ? Math.min(everyMs, logFlushIntervalMs) : everyMs
+  }
 }
 
 function dedupConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig['dedup'] {
   const by = topic['ringmq.dedup']
   if (by !== 'id' && by !== 'content') return undefined
-  return { by, ttlMs: number(config, topic, 'ringmq.dedup.ttl.ms'), messagesMax: Math.min(dedupMessagesMax, number(config, topic, 'ringmq.dedup.max')) }
+  return {
+    by,
+    ttlMs: number(config, topic, 'ringmq.dedup.ttl.ms'),
+    messagesMax: Math.min(dedupMessagesMax, number(config, topic, 'ringmq.dedup.max'))
+  }
 }
 
 export function partitionConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig {

@@ -12,7 +12,14 @@ import { PartitionState } from '../actors/partition/partition-state.ts'
 import { QuarantinedPartition } from '../actors/partition/quarantined.ts'
 import { Traffic } from '../actors/partition/traffic.ts'
 import { CoordinatorShard } from '../actors/shard/coordinator-shard.ts'
-import { type CoordinatedEntries, coordinatedEntries, membersOf, openShard, type Shard, takeTransactionCounts } from './coordinator-shards.ts'
+import {
+  type CoordinatedEntries,
+  coordinatedEntries,
+  membersOf,
+  openShard,
+  type Shard,
+  takeTransactionCounts
+} from './coordinator-shards.ts'
 import { partitionConfig } from './partition-config.ts'
 import { type Clock, ManualClock } from '../base/clock.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
@@ -106,7 +113,9 @@ export class PartitionFactory {
       counts.set(topicMetrics.logBytes, bytes)
       counts.set(topicMetrics.pendingMessages, pending)
     }
-    const jobs = this.#open.values().map(({ actor }) => actor instanceof Partition ? actor.jobCounts : undefined).find(counts => counts !== undefined)
+    const jobs = this.#open.values().map(({ actor }) => actor instanceof Partition ? actor.jobCounts : undefined).find(
+      counts => counts !== undefined
+    )
     row.set(metrics.jobsReady, jobs?.ready ?? 0)
     row.set(metrics.jobsDelayed, jobs?.delayed ?? 0)
     row.set(metrics.jobsReserved, jobs?.reserved ?? 0)
@@ -127,7 +136,10 @@ export class PartitionFactory {
     const all = Array.from(this.#shards, takeTransactionCounts)
     const oldestAt = all.reduce((oldest, { oldestAt }) => Math.min(oldest, oldestAt), Infinity)
     row.set(metrics.transactionsOpen, all.reduce((sum, { open }) => sum + open, 0))
-    row.set(metrics.transactionsOldestSeconds, oldestAt === Infinity ? 0 : Math.max(0, clock.wallMs() - oldestAt) / 1000)
+    row.set(
+      metrics.transactionsOldestSeconds,
+      oldestAt === Infinity ? 0 : Math.max(0, clock.wallMs() - oldestAt) / 1000
+    )
     row.add(metrics.transactionsCommitted, all.reduce((sum, { committed }) => sum + committed, 0))
     row.add(metrics.transactionsAborted, all.reduce((sum, { aborted }) => sum + aborted, 0))
   }
@@ -161,7 +173,8 @@ export class PartitionFactory {
   async #make (spec: PartitionSpec, fresh: boolean): Promise<Actor> {
     const { context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
-    const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig => partitionConfig(context.init.config, settings)
+    const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
+      partitionConfig(context.init.config, settings)
     const config = configOf(spec.config)
     // Who comes later learns the group's history from its beginning. On the way it passes configurations that are long over, perhaps with
     // itself in them, from before it left: by these it must neither vote nor lead.
@@ -170,7 +183,10 @@ export class PartitionFactory {
     // Nobody else has the records of a partition with one replica: it begins anew, empty.
     const hasOthers = [...spec.initial, ...spec.voters].some(voter => voter !== context.init.membership.member)
     if (hasOthers && await notes.read() !== 'surely' && await logs.isLost(topicId, partition, fresh)) {
-      logger.error({ topic, partition }, 'log is missing; fetching it again from the other replicas, and not voting until it is complete')
+      logger.error(
+        { topic, partition },
+        'log is missing; fetching it again from the other replicas, and not voting until it is complete'
+      )
       await notes.write('surely')
     }
     if (await notes.isAstray()) {
@@ -180,7 +196,9 @@ export class PartitionFactory {
     let derived = derivedOf(spec, config)
     let state = replicas.state(spec.initial, derived)
     const open = async (): ReturnType<ReactorLogs['open']> =>
-      await logs.open(topicId, partition, config, state, (expired, limits) => { if (!isInternal(spec)) this.#retention.add(topic, expired, limits) })
+      await logs.open(topicId, partition, config, state, (expired, limits) => {
+        if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
+      })
     let opened = await open()
     if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, notes, hasOthers)) {
       logger.error({ topic, partition, ...opened.damage }, 'log is damaged; fetching it again from the other replicas')
@@ -195,12 +213,18 @@ export class PartitionFactory {
       return new QuarantinedPartition(() => row.add(metrics.quarantinedPartitions, -1))
     }
     if (opened.cutBytes > 0) {
-      logger.info({ topic, partition, bytes: opened.cutBytes }, 'truncated the log after its last complete batch (preallocated space or an unacknowledged write)')
+      logger.info(
+        { topic, partition, bytes: opened.cutBytes },
+        'truncated the log after its last complete batch (preallocated space or an unacknowledged write)'
+      )
     }
     // After a loss of power what was promised then counts, not what `flush` says now; and the next checkpoint says no more that it was less.
     if (context.init.amnesia && opened.relaxed && config.flush === 'always') await notes.write('maybe')
     this.#add(1)
-    const replica = replicas.make(`${topicId}-${partition}` as RaftGroupKey, opened.log, state, { amnesia: await notes.read(), notes }, spec.voters)
+    const replica = replicas.make(`${topicId}-${partition}` as RaftGroupKey, opened.log, state, {
+      amnesia: await notes.read(),
+      notes
+    }, spec.voters)
     let closes = false
     const common = {
       topicId,
@@ -212,7 +236,11 @@ export class PartitionFactory {
     }
     const restartedAtMs = fresh ? 0 : clock.monotonicMs()
     const actor = !(derived instanceof PartitionState)
-      ? openShard(derived, { ...common, configOf, restartedAtMs }, { ...this.#options, network: networkId(context.thread) })
+      ? openShard(
+        derived,
+        { ...common, configOf, restartedAtMs },
+        { ...this.#options, network: networkId(context.thread) }
+      )
       : new Partition({
         ...common,
         state: derived,
@@ -303,8 +331,16 @@ export class PartitionFactory {
       },
       cancelled: () => row.add(metrics.pendingCancelled),
       undelivered: count => row.add(metrics.pendingRetried, count),
-      abortedLost: (producerId, epoch) => logger.warn({ topic, partition, producerId, epoch }, 'aborted a transaction: its coordinator no longer knows how it ended'),
-      refusingTransactions: (open, aborted) => logger.error({ topic, partition, open, aborted }, 'partition refuses new transactions: too many are open or were aborted'),
+      abortedLost: (producerId, epoch) =>
+        logger.warn(
+          { topic, partition, producerId, epoch },
+          'aborted a transaction: its coordinator no longer knows how it ended'
+        ),
+      refusingTransactions: (open, aborted) =>
+        logger.error(
+          { topic, partition, open, aborted },
+          'partition refuses new transactions: too many are open or were aborted'
+        ),
       refusing: (reason, error) => {
         row.add(metrics.refusingPartitions)
         logger.error({ topic, partition, reason, error }, 'partition refuses writes; reads still work')

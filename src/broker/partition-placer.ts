@@ -1,5 +1,10 @@
 /** How the controller has partitions placed and removed: through the supervisor, as effects that post what came of it. */
-import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from '../actors/controller/placement-messages.ts'
+import type {
+  PartitionsPlaced,
+  PartitionsRemoved,
+  PartitionsStopped,
+  PlacementFailed
+} from '../actors/controller/placement-messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { Placer as PartitionPlacer } from '../actors/controller/options.ts'
 import type { Effect, Post } from '../base/effect.ts'
@@ -15,14 +20,19 @@ function familyOf ({ topicId, voters }: PartitionSpec): string {
 
 /** @param files  of a topic's partitions: whether there are any; and to remove those of partitions that run no more */
 export function partitionPlacer (placer: Placer, logger: Logger, files: {
-  exists (topicId: TopicId, partition: PartitionIndex): Promise<boolean>
-  remove (topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
+  exists(topicId: TopicId, partition: PartitionIndex): Promise<boolean>
+  remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
 }): PartitionPlacer {
-  const exists = async (topicId: TopicId, partition: PartitionIndex): Promise<boolean> => await files.exists(topicId, partition).catch(() => false)
+  const exists = async (topicId: TopicId, partition: PartitionIndex): Promise<boolean> =>
+    await files.exists(topicId, partition).catch(() => false)
   const stop = async (topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void> => {
     for (const partition of partitions) await placer.remove(partitionName(topicId, partition))
   }
-  const effect = (work: (post: Post) => Promise<void>): Effect => ({ run: post => { work(post).catch(error => logger.error({ error }, 'a task of the controller failed')) } })
+  const effect = (work: (post: Post) => Promise<void>): Effect => ({
+    run: post => {
+      work(post).catch(error => logger.error({ error }, 'a task of the controller failed'))
+    }
+  })
   return {
     place: (topicId, wanted) => effect(async post => {
       const partitions: PartitionSpec[] = []
@@ -31,15 +41,33 @@ export function partitionPlacer (placer: Placer, logger: Logger, files: {
         if (spec.mayBegin || await exists(topicId, spec.partition)) partitions.push(spec)
         else absent.push(spec.partition)
       }
-      if (absent.length > 0) post<PlacementFailed>({ kind: 'placement-failed', topicId, partitions: absent, reason: 'there is no log yet' })
+      if (absent.length > 0) {
+        post<PlacementFailed>({ kind: 'placement-failed', topicId, partitions: absent, reason: 'there is no log yet' })
+      }
       if (partitions.length === 0) return
       try {
-        const actors = await Promise.all(partitions.map(async spec =>
-          await placer.place(partitionName(topicId, spec.partition), { type: 'partition', family: familyOf(spec), ...spec } as ReactorSpec)))
-        post<PartitionsPlaced>({ kind: 'partitions-placed', topicId, partitions: partitions.map(spec => spec.partition), actors })
+        const actors = await Promise.all(
+          partitions.map(async spec =>
+            await placer.place(
+              partitionName(topicId, spec.partition),
+              { type: 'partition', family: familyOf(spec), ...spec } as ReactorSpec
+            )
+          )
+        )
+        post<PartitionsPlaced>({
+          kind: 'partitions-placed',
+          topicId,
+          partitions: partitions.map(spec => spec.partition),
+          actors
+        })
       } catch (error) {
         logger.error({ topicId, error }, 'cannot start partitions')
-        post<PlacementFailed>({ kind: 'placement-failed', topicId, partitions: partitions.map(spec => spec.partition), reason: String(error) })
+        post<PlacementFailed>({
+          kind: 'placement-failed',
+          topicId,
+          partitions: partitions.map(spec => spec.partition),
+          reason: String(error)
+        })
       }
     }),
     stop: (topicId, partitions) => effect(async post => {
@@ -59,7 +87,10 @@ export function partitionPlacer (placer: Placer, logger: Logger, files: {
         await files.remove(topicId, partitions)
       } catch (error) {
         removed = false
-        logger.error({ topicId, partitions, error }, 'cannot remove the files of partitions that were moved away or deleted')
+        logger.error(
+          { topicId, partitions, error },
+          'cannot remove the files of partitions that were moved away or deleted'
+        )
       }
       post<PartitionsRemoved>({ kind: 'partitions-removed', topicId, partitions, removed })
     })

@@ -8,8 +8,14 @@ import { ConnectionError } from '../client/errors/connection-error.ts'
 import type { Network } from '../net/kafka/network.ts'
 import { listOffsets } from '../protocol/apis/list-offsets.ts'
 
-export interface PartitionRange { readonly start: number, readonly end: number }
-export interface WantedPartition { readonly topic: TopicImage, readonly index: number }
+export interface PartitionRange {
+  readonly start: number
+  readonly end: number
+}
+export interface WantedPartition {
+  readonly topic: TopicImage
+  readonly index: number
+}
 
 const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.partitions[index]!
 
@@ -23,7 +29,10 @@ const chunk = 250
 const silenceMsMax = 1000
 
 /** Returns the ranges of all partitions whose leader answers. */
-export async function partitionRanges (network: Network, wanted: readonly WantedPartition[]): Promise<Map<PartitionImage, PartitionRange>> {
+export async function partitionRanges (
+  network: Network,
+  wanted: readonly WantedPartition[]
+): Promise<Map<PartitionImage, PartitionRange>> {
   const { metadata } = network
   const ranges = new Map<PartitionImage, PartitionRange>()
   const read = async (partitions: readonly WantedPartition[], ask: Ask): Promise<void> => {
@@ -39,13 +48,18 @@ export async function partitionRanges (network: Network, wanted: readonly Wanted
   }
   await Promise.all([...Map.groupBy(wanted, partition => imageOf(partition).leader)].map(async ([leader, led]) => {
     const broker = metadata.broker(leader)
-    if (leader === metadata.cluster.self) await read(led, async (partitions, timestamp) => await askActors(network, partitions, timestamp))
-    else if (broker?.fenced === false) await askBroker(broker, async ask => await read(led, ask))
+    if (leader === metadata.cluster.self) {
+      await read(led, async (partitions, timestamp) => await askActors(network, partitions, timestamp))
+    } else if (broker?.fenced === false) await askBroker(broker, async ask => await read(led, ask))
   }))
   return ranges
 }
 
-async function askActors (network: Network, partitions: readonly WantedPartition[], timestamp: number): Promise<Offsets> {
+async function askActors (
+  network: Network,
+  partitions: readonly WantedPartition[],
+  timestamp: number
+): Promise<Offsets> {
   const offsets: Offsets = new Map()
   const present = partitions.map(imageOf).filter(({ actor }) => actor !== noActor)
   let open = present.length
@@ -59,7 +73,9 @@ async function askActors (network: Network, partitions: readonly WantedPartition
         if (--open === 0) resolve()
       }
     }
-    for (const [part, { actor }] of present.entries()) network.ask(asker, part, actor, { kind: 'list-offset', timestamp, leaderEpoch: -1 }, 0, silenceMsMax)
+    for (const [part, { actor }] of present.entries()) {
+      network.ask(asker, part, actor, { kind: 'list-offset', timestamp, leaderEpoch: -1 }, 0, silenceMsMax)
+    }
   })
   return offsets
 }
@@ -71,10 +87,15 @@ async function askBroker ({ nodeId, host, port }: BrokerImage, read: (ask: Ask) 
     await read(async (partitions, timestamp) => {
       const offsets: Offsets = new Map()
       const byTopic = Map.groupBy(partitions, ({ topic }) => topic)
-      const topics = Array.from(byTopic, ([{ name }, same]) => ({ name, partitions: same.map(({ index }) => ({ index, timestamp })) }))
+      const topics = Array.from(byTopic, ([{ name }, same]) => ({
+        name,
+        partitions: same.map(({ index }) => ({ index, timestamp }))
+      }))
       const images = new Map(Array.from(byTopic.keys(), ({ name, partitions }) => [name, partitions]))
       for (const { name, partitions } of (await connection.ask(listOffsets, 6, { topics })).topics) {
-        for (const { index, errorCode, offset } of partitions) if (errorCode === ErrorCode.NONE) offsets.set(images.get(name)![index]!, offset)
+        for (const { index, errorCode, offset } of partitions) {
+          if (errorCode === ErrorCode.NONE) offsets.set(images.get(name)![index]!, offset)
+        }
       }
       return offsets
     })

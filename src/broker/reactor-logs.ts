@@ -44,7 +44,13 @@ export class ReactorLogs {
   }
 
   /** @param state  new, and thrown away if the log is damaged: it is made from what is read here */
-  async open (topicId: string, partition: number, config: LogConfig, state: ReplicaState, onExpired?: OnExpired): ReturnType<typeof Log.open> {
+  async open (
+    topicId: string,
+    partition: number,
+    config: LogConfig,
+    state: ReplicaState,
+    onExpired?: OnExpired
+  ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, scans, metrics: row } = this.#options
     const opened = await Log.open({
       directory: this.directory(topicId, partition),
@@ -67,7 +73,15 @@ export class ReactorLogs {
     if ((state.appliedEnd ?? firstOffset) >= firstOffset) return opened
     // The owner's state is all that the log is for, and begins in a snapshot.
     await log.close()
-    return { state: 'damaged', damage: { segmentBase: firstOffset, position: 0, offset: firstOffset, reason: 'the snapshots of what stood before it are missing or damaged' } }
+    return {
+      state: 'damaged',
+      damage: {
+        segmentBase: firstOffset,
+        position: 0,
+        offset: firstOffset,
+        reason: 'the snapshots of what stood before it are missing or damaged'
+      }
+    }
   }
 
   /** A plain string: fetches of cold bytes ask for it, and `join` costs more than the rest of such a request. */
@@ -77,7 +91,9 @@ export class ReactorLogs {
 
   async exists (topicId: string, partition: number): Promise<boolean> {
     // One that is just to begin anew has no segment for a moment, and is there all the same.
-    return (await this.#options.disk.list(this.directory(topicId, partition))).some(name => name.endsWith('.log') || name === restartName)
+    return (await this.#options.disk.list(this.directory(topicId, partition))).some(name =>
+      name.endsWith('.log') || name === restartName
+    )
   }
 
   /**
@@ -112,12 +128,21 @@ export class ReactorLogs {
 
   notes (topicId: string, partition: number): AmnesiaNotes {
     const { disk, logger } = this.#options
-    return new AmnesiaNotes(disk, this.directory(topicId, partition), error => logger.warn({ topicId, partition, error }, 'cannot write the note about entries that a log may have lost'))
+    return new AmnesiaNotes(
+      disk,
+      this.directory(topicId, partition),
+      error =>
+        logger.warn({ topicId, partition, error }, 'cannot write the note about entries that a log may have lost')
+    )
   }
 
   /** What the owner of a log, which must not be open, noted of its state last; undefined: nothing that is sound. */
   async newestSnapshot (topicId: string, partition: number): Promise<Uint8Array | undefined> {
-    const snapshots = await StateSnapshots.open(this.#options.disk, this.directory(topicId, partition), Infinity as Offset)
+    const snapshots = await StateSnapshots.open(
+      this.#options.disk,
+      this.directory(topicId, partition),
+      Infinity as Offset
+    )
     return (await snapshots.newest())?.bytes
   }
 
@@ -127,7 +152,9 @@ export class ReactorLogs {
     const notes = this.notes(topicId, partition)
     await notes.write('surely')
     // One from before that was not made whole since is kept: what is damaged now came from others, who still have it.
-    if ((await disk.list(notes.damagedDirectory)).length > 0) return await removeLogFolder(disk, this.directory(topicId, partition))
+    if ((await disk.list(notes.damagedDirectory)).length > 0) {
+      return await removeLogFolder(disk, this.directory(topicId, partition))
+    }
     await disk.rename(this.directory(topicId, partition), notes.damagedDirectory)
     await disk.syncFolder(this.topicsDirectory)
   }

@@ -40,17 +40,20 @@ export interface ReactorPorts {
   readonly transport: Transport
   /** To brokers that may not know this one. */
   readonly calls: PeerCallsPort
-  listen (options: ListenOptions): Promise<{ close (): void }>
-  http (pages: HttpPages): HttpPort
-  decompress (): Promise<Decompress>
+  listen(options: ListenOptions): Promise<{ close(): void }>
+  http(pages: HttpPages): HttpPort
+  decompress(): Promise<Decompress>
   /** Calls back again and again, until the returned function is called; the process does not stay for it. */
-  every (periodMs: number, callback: () => void): () => void
-  sleep (delayMs: number): Promise<void>
+  every(periodMs: number, callback: () => void): () => void
+  sleep(delayMs: number): Promise<void>
   /** Share of the time since the last call in which this thread had something to do. */
-  utilization (): number
+  utilization(): number
 }
 
-export function nodePorts ({ init, thread, threads }: ThreadContext<ReactorInit>, clock: Clock = systemClock): ReactorPorts {
+export function nodePorts (
+  { init, thread, threads }: ThreadContext<ReactorInit>,
+  clock: Clock = systemClock
+): ReactorPorts {
   const { config } = init
   const descriptors = Descriptors.ofProcess()
   const log = openLog(init.logger, { node: config.nodeId, thread }, false)
@@ -62,7 +65,9 @@ export function nodePorts ({ init, thread, threads }: ThreadContext<ReactorInit>
   return {
     clock,
     chance: cryptoChance,
-    disk: config.dataDir === 'memory' ? new MemoryDisk(clock) : new RealDisk(diskQuotas(init.poolSize, threads), descriptors),
+    disk: config.dataDir === 'memory'
+      ? new MemoryDisk(clock)
+      : new RealDisk(diskQuotas(init.poolSize, threads), descriptors),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
     log,

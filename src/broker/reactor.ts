@@ -93,7 +93,9 @@ const jobsBackMs = 250
 const decompressedBytesMax = 64 * 1024 * 1024
 
 /** What a thread runs whose outside is what `openPorts` says. */
-export function reactorProgram (openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts): Program<ReactorInit> {
+export function reactorProgram (
+  openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts
+): Program<ReactorInit> {
   return {
     codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs],
     open: async context => new Reactor(context, openPorts(context)).program()
@@ -121,7 +123,7 @@ class Reactor {
   readonly #total: (metric: Metric, index?: number) => number
   #network: Network | undefined
   #groupLag: GroupLagReader | undefined
-  readonly #listeners: Array<{ close (): void }> = []
+  readonly #listeners: Array<{ close(): void }> = []
   /** Of the present life of the network actor; undefined until a client comes. */
   #jobs: JobsServer | undefined
   /** On the one thread that runs it. */
@@ -145,7 +147,12 @@ class Reactor {
     this.#total = (metric, index) => rows.reduce((sum, row) => sum + row.at(metric, index), 0)
     this.#logger = ports.log.logger
     this.#leaders = new LostLeaders(this.#logger)
-    this.#reader = new SegmentReader({ disk, clock, filesMax: this.#keptOpenMax, bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads) })
+    this.#reader = new SegmentReader({
+      disk,
+      clock,
+      filesMax: this.#keptOpenMax,
+      bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads)
+    })
     this.#scans = new Scans({
       disk,
       offloads: ports.diskIsShared,
@@ -165,11 +172,34 @@ class Reactor {
       logger: this.#logger
     })
     const throttled = config.replicationThrottleBytes === -1 ? undefined : config.replicationThrottleBytes / threads
-    this.#throttle = throttled === undefined ? undefined : new ReadThrottle({ bytesPerSecond: throttled, clock, every: ports.every })
-    this.#replicas = new ReplicaFactory({ init, thread, chance: ports.chance, reader: this.#reader, throttle: this.#throttle, metrics: this.#metrics, logger: this.#logger })
+    this.#throttle = throttled === undefined
+      ? undefined
+      : new ReadThrottle({ bytesPerSecond: throttled, clock, every: ports.every })
+    this.#replicas = new ReplicaFactory({
+      init,
+      thread,
+      chance: ports.chance,
+      reader: this.#reader,
+      throttle: this.#throttle,
+      metrics: this.#metrics,
+      logger: this.#logger
+    })
     const featureLevel = (): number => this.#network?.metadata.cluster.featureLevel ?? 0
     this.#partitions = new PartitionFactory({
-      context, clock, chance: ports.chance, descriptors, logs: this.#logs, replicas: this.#replicas, reader: this.#reader, scans: this.#scans, metrics: this.#metrics, topics: this.#topicMetrics, leaders: this.#leaders, logger: this.#logger, every: ports.every, featureLevel
+      context,
+      clock,
+      chance: ports.chance,
+      descriptors,
+      logs: this.#logs,
+      replicas: this.#replicas,
+      reader: this.#reader,
+      scans: this.#scans,
+      metrics: this.#metrics,
+      topics: this.#topicMetrics,
+      leaders: this.#leaders,
+      logger: this.#logger,
+      every: ports.every,
+      featureLevel
     })
   }
 
@@ -185,15 +215,19 @@ class Reactor {
       this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
       this.#leaders.writeLost()
       // All threads know the same metadata.
-      if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) this.#leaders.writeLeaderless(this.#ownPartitions().leaderless)
+      if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) {
+        this.#leaders.writeLeaderless(this.#ownPartitions().leaderless)
+      }
     })
     return {
       factories: {
         network: async (_spec: unknown, context: ActorContext) => this.#makeNetwork(context),
-        listener: async (spec: Extract<ReactorSpec, { type: 'listener' }>, { fresh }: ActorContext) => await this.#makeListener(spec, fresh),
+        listener: async (spec: Extract<ReactorSpec, { type: 'listener' }>, { fresh }: ActorContext) =>
+          await this.#makeListener(spec, fresh),
         votes: async () => await this.#makeVotes(),
         controller: async () => await this.#makeController(),
-        peers: async ({ listen }: Extract<ReactorSpec, { type: 'peers' }>, context: ActorContext) => await this.#openPeers(listen, context),
+        peers: async ({ listen }: Extract<ReactorSpec, { type: 'peers' }>, context: ActorContext) =>
+          await this.#openPeers(listen, context),
         groups: async () => (this.#groups = new GroupsInMemory({
           controller: controllerId(this.#context.threads),
           chance: this.#ports.chance,
@@ -240,7 +274,10 @@ class Reactor {
       metrics: async () => await metricsPage(init.metrics, apiName, await this.#facts()),
       clusterStatus: () => this.#clusterStatus()
     })
-    const credits = new Credits({ countMax: Math.floor(systemLimits.mailboxRequestsMax / this.#context.threads), bytesMax: creditBytesMax })
+    const credits = new Credits({
+      countMax: Math.floor(systemLimits.mailboxRequestsMax / this.#context.threads),
+      bytesMax: creditBytesMax
+    })
     const network = new Network({
       broker: init.broker,
       controller: controllerId(threads),
@@ -269,12 +306,22 @@ class Reactor {
     })
     this.#network = network
     this.#jobs = undefined
-    this.#groupLag = config.metricsGroupPartitions === 0 ? undefined : new GroupLagReader(network, config.metricsGroupPartitions)
+    this.#groupLag = config.metricsGroupPartitions === 0
+      ? undefined
+      : new GroupLagReader(network, config.metricsGroupPartitions)
     return network
   }
 
   #openJobs (): JobsServer {
-    this.#jobs ??= openJobs({ context: this.#context, config: this.#config, ports: this.#ports, network: this.#network!, metrics: this.#metrics, logger: this.#logger, total: this.#total })
+    this.#jobs ??= openJobs({
+      context: this.#context,
+      config: this.#config,
+      ports: this.#ports,
+      network: this.#network!,
+      metrics: this.#metrics,
+      logger: this.#logger,
+      total: this.#total
+    })
     return this.#jobs
   }
 
@@ -286,7 +333,13 @@ class Reactor {
       forget: directory => reader.forget(directory),
       findTimestamp: (plan, done) => {
         this.#ports.decompress()
-          .then(async decompress => await findTimestamp(this.#ports.disk, plan, (codec, payload) => decompress(codec, payload, decompressedBytesMax)))
+          .then(async decompress =>
+            await findTimestamp(
+              this.#ports.disk,
+              plan,
+              (codec, payload) => decompress(codec, payload, decompressedBytesMax)
+            )
+          )
           .then(found => done(undefined, found), error => done(error, undefined))
       }
     }
@@ -325,7 +378,9 @@ class Reactor {
     for (const listener of this.#listeners) listener.close()
     this.#network?.quiesce()
     this.#jobs?.quiesce()
-    while ((this.#network?.openExchanges ?? 0) + (this.#jobs?.openCommands ?? 0) > 0 && clock.monotonicMs() < end) await this.#ports.sleep(drainPollMs)
+    while ((this.#network?.openExchanges ?? 0) + (this.#jobs?.openCommands ?? 0) > 0 && clock.monotonicMs() < end) {
+      await this.#ports.sleep(drainPollMs)
+    }
     // The partitions close next: by then it is written that the workers' jobs are ready for others.
     if (this.#jobs?.end() === true) await this.#ports.sleep(jobsBackMs)
   }
@@ -335,7 +390,10 @@ class Reactor {
     const network = this.#network
     if (network === undefined) return 0
     return await new Promise<number>(resolve => {
-      const asker = { answered: (_part: number, reply: Reply) => resolve(reply.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0) }
+      const asker = {
+        answered: (_part: number, reply: Reply) =>
+          resolve(reply.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0)
+      }
       network.ask(asker, 0, network.controller, { kind: 'broker-leaving', timeoutMs: leaveMs }, 0, leaveMs + drainMs)
     })
   }
@@ -359,13 +417,17 @@ class Reactor {
     }
   }
 
-  get #isAlone (): boolean { return this.#context.init.raftAddress === undefined }
+  get #isAlone (): boolean {
+    return this.#context.init.raftAddress === undefined
+  }
 
   #ownPartitions (): OwnPartitions {
     const { metadata } = this.#network!
     const counts = ownPartitions(metadata.cluster, metadata.topics())
     // Without a majority nobody tells the metadata that a leader is gone. The replicas notice it.
-    return this.#isAlone ? counts : { ...counts, leaderless: Math.max(counts.leaderless, this.#total(metrics.leaderlessReplicas)) }
+    return this.#isAlone
+      ? counts
+      : { ...counts, leaderless: Math.max(counts.leaderless, this.#total(metrics.leaderlessReplicas)) }
   }
 
   async #facts (): Promise<BrokerFacts> {
@@ -377,7 +439,10 @@ class Reactor {
       const topic = metadata.byId(topicId)
       if (topic !== undefined) topics.set(topic.name, values)
     }
-    const [groups, tubes] = await Promise.all([this.#groupLag?.read(), readTubes(this.#network!, this.#config.metricsTubes)])
+    const [groups, tubes] = await Promise.all([
+      this.#groupLag?.read(),
+      readTubes(this.#network!, this.#config.metricsTubes)
+    ])
     const isController = metadata.cluster.controller === init.broker.nodeId
     const slots = orderedSlots(isController ? metadata.topics() : [], this.#config.metricsTopics)
     return { version, isController, partitions: this.#ownPartitions(), topics, slots, groups, tubes }
@@ -419,14 +484,19 @@ class Reactor {
   async #makeVotes (): Promise<Actor> {
     const folder = join(this.#config.dataDir, 'meta')
     const store = await HardStateStore.open(this.#ports.disk, folder)
-    return new Votes(store, async () => await spendReserve(this.#ports.disk, folder), controllerId(this.#context.threads))
+    return new Votes(
+      store,
+      async () => await spendReserve(this.#ports.disk, folder),
+      controllerId(this.#context.threads)
+    )
   }
 
   async #makeController (): Promise<Actor> {
     const { init, thread, threads } = this.#context
     const { membership, broker, raftAddress, directoryId } = init
     const config = this.#config
-    const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] => Array.from({ length: threads }, (_, index) => idOf(index))
+    const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
+      Array.from({ length: threads }, (_, index) => idOf(index))
     const registration: BrokerRegistration = {
       name: config.nodeId,
       directoryId,
@@ -443,13 +513,21 @@ class Reactor {
       replica: this.#replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes }),
       entries,
       compaction: {
-        changesMax: Math.min(config.raftControllerSnapshotFreq, config.raftSnapshotEntries > 0 ? config.raftSnapshotEntries : Infinity),
+        changesMax: Math.min(
+          config.raftControllerSnapshotFreq,
+          config.raftSnapshotEntries > 0 ? config.raftSnapshotEntries : Infinity
+        ),
         overhead: config.raftCompactionOverhead
       },
       placer: partitionPlacer(this.#context.placer, this.#logger, this.#logs),
       groups: groupsId(threads),
       edges: ofThreads(index => index as ActorId),
-      peers: raftAddress === undefined ? [] : [peersId(threads, thread), ...ofThreads(index => peersId(threads, index)).filter(id => id !== peersId(threads, thread))],
+      peers: raftAddress === undefined
+        ? []
+        : [
+          peersId(threads, thread),
+          ...ofThreads(index => peersId(threads, index)).filter(id => id !== peersId(threads, thread))
+        ],
       clusterId: membership.clusterId,
       nodeId: membership.nodeId,
       member: membership.member,
@@ -482,7 +560,12 @@ class Reactor {
   async #openMetadata (registration: BrokerRegistration): Promise<OpenedMetadata> {
     try {
       return await openMetadata({
-        config: this.#config, membership: this.#context.init.membership, registration, logs: this.#logs, replicas: this.#replicas, logger: this.#logger
+        config: this.#config,
+        membership: this.#context.init.membership,
+        registration,
+        logs: this.#logs,
+        replicas: this.#replicas,
+        logger: this.#logger
       })
     } catch (error) {
       if (error instanceof TooOld) throw this.#unfit = new Unstartable(error.message)

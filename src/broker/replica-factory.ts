@@ -55,7 +55,13 @@ export class ReplicaFactory {
    * @param loss       what is noted of the log here: that it is not what it was, see {@link Raft}
    * @param meant      who is to be in the group, as the controller means it
    */
-  make (group: RaftGroupKey, log: Log, state: ReplicaState, { amnesia, notes }: { amnesia: AmnesiaNote | undefined, notes: AmnesiaNotes }, meant: readonly MemberId[] = []): Replica {
+  make (
+    group: RaftGroupKey,
+    log: Log,
+    state: ReplicaState,
+    { amnesia, notes }: { amnesia: AmnesiaNote | undefined, notes: AmnesiaNotes },
+    meant: readonly MemberId[] = []
+  ): Replica {
     const { init, thread, chance, reader, throttle, metrics: row, logger } = this.#options
     return new Replica({
       log,
@@ -71,8 +77,17 @@ export class ReplicaFactory {
       readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
       onElection: () => row.add(metrics.elections),
       onDamage: (offset, from) => {
-        if (from !== init.membership.member) logger.warn({ group, offset, from }, 'dropped damaged batches from the leader of a partition: it sends them again')
-        else logger.error({ group, offset }, 'the log holds damaged batches: if this broker leads, it asks another replica that has all records to do so')
+        if (from !== init.membership.member) {
+          logger.warn(
+            { group, offset, from },
+            'dropped damaged batches from the leader of a partition: it sends them again'
+          )
+        } else {
+          logger.error(
+            { group, offset },
+            'the log holds damaged batches: if this broker leads, it asks another replica that has all records to do so'
+          )
+        }
       },
       meant,
       alwaysSynced: group === metadataGroupKey,

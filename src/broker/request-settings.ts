@@ -8,11 +8,18 @@ import type { ReactorInit } from './actor-specs.ts'
 import { describedSettings } from './described-settings.ts'
 import { batchCompressor, compressionDefaults } from './topic-compression.ts'
 
-type Settings = Pick<RequestOptions, 'autoCreateTopics' | 'enableFollowerRead' | 'brokerSettings' | 'topicDefaults' | 'compress' | 'threads'>
+type Settings = Pick<
+  RequestOptions,
+  'autoCreateTopics' | 'enableFollowerRead' | 'brokerSettings' | 'topicDefaults' | 'compress' | 'threads'
+>
 
 /** The threads of this broker that clients can reach one by one. */
-export const reachableThreads = ({ init: { threadPorts }, system }: ThreadContext<ReactorInit>): ControllerOptions['threads'] =>
-  threadPorts.length === 0 ? undefined : { ports: threadPorts, threadOf: actor => threadOf(system.placement.lookup(actor)) }
+export const reachableThreads = (
+  { init: { threadPorts }, system }: ThreadContext<ReactorInit>
+): ControllerOptions['threads'] =>
+  threadPorts.length === 0
+    ? undefined
+    : { ports: threadPorts, threadOf: actor => threadOf(system.placement.lookup(actor)) }
 
 export function requestSettings (context: ThreadContext<ReactorInit>): Settings {
   const { init: { config, broker }, thread, system } = context
@@ -20,7 +27,10 @@ export function requestSettings (context: ThreadContext<ReactorInit>): Settings 
     autoCreateTopics: config.autoCreateTopics,
     enableFollowerRead: config.enableFollowerRead,
     brokerSettings: describedSettings(config, broker),
-    topicDefaults: { ...compressionDefaults(config), ...config.deduplicationEnabled ? { 'ringmq.dedup': 'content' } : {} },
+    topicDefaults: {
+      ...compressionDefaults(config),
+      ...config.deduplicationEnabled ? { 'ringmq.dedup': 'content' } : {}
+    },
     compress: batchCompressor(config.compressionThresholdBytes, () => system.turn),
     // Also without addresses of its own: clients get the same answer from all brokers.
     threads: new ThreadAddresses(thread, actor => threadOf(system.placement.lookup(actor)))

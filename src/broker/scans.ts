@@ -36,12 +36,22 @@ export class Scans {
    * @param offloads  whether another thread sees the same disk
    * @param every     calls back each so many milliseconds, until what it returns is called
    */
-  constructor (options: { disk: Disk, offloads: boolean, every: (periodMs: number, callback: () => void) => () => void, logger: Logger, onDamage: () => void }) {
+  constructor (
+    options: {
+      disk: Disk
+      offloads: boolean
+      every: (periodMs: number, callback: () => void) => () => void
+      logger: Logger
+      onDamage: () => void
+    }
+  ) {
     this.#disk = options.disk
     this.#offloads = options.offloads
     this.#logger = options.logger
     this.#onDamage = options.onDamage
-    this.#endRounds = options.every(scrubStepMs, () => { this.#stepping ??= this.#step() })
+    this.#endRounds = options.every(scrubStepMs, () => {
+      this.#stepping ??= this.#step()
+    })
   }
 
   readonly scan: Scan = async request => {
@@ -49,7 +59,11 @@ export class Scans {
     if (!this.#offloads || bytes < offloadBytesMin) return await scanFile(this.#disk, request)
     this.#pool ??= import('../runtime/offload.ts').then(({ Offload }) => new Offload(offloadLimits))
     const pool = await this.#pool
-    return await pool.run(new URL(`./scan-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url), 'scan', request)
+    return await pool.run(
+      new URL(`./scan-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url),
+      'scan',
+      request
+    )
   }
 
   /** Reads the log's closed segments again, round after round, until {@link remove}. */
@@ -83,7 +97,10 @@ export class Scans {
         // Retention may have removed the segment meanwhile: then there was nothing to find.
         if (damage === undefined || !first.log.segments.some(segment => segment.base === damage.segmentBase)) return
         this.#onDamage()
-        this.#logger.error({ partition: first.name, ...damage }, 'a closed segment is damaged on disk; restore it from a backup')
+        this.#logger.error(
+          { partition: first.name, ...damage },
+          'a closed segment is damaged on disk; restore it from a backup'
+        )
         return
       }
     } catch (error) {

@@ -15,9 +15,9 @@ export interface Service {
   readonly topic: string
   readonly partition: number
   /** Whether it takes requests. */
-  isServing (): boolean
+  isServing(): boolean
   /** Exclusive: it has applied its log up to here. */
-  appliedEnd (): number
+  appliedEnd(): number
 }
 
 export class StallWatch {

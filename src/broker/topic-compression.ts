@@ -5,7 +5,17 @@
 import type { BrokerConfig } from '../base/config/config.ts'
 import { crc32c } from '../base/encoding/crc32c.ts'
 import { Codec, compress, CompressionError, decompress } from '../record/compression.ts'
-import { BatchFault, attributesOf, baseTimestampOf, batchHeaderBytes, batchPrefixBytes, codecOf, isControl, recordCountOf, validateBatch } from '../record/record-batch.ts'
+import {
+  BatchFault,
+  attributesOf,
+  baseTimestampOf,
+  batchHeaderBytes,
+  batchPrefixBytes,
+  codecOf,
+  isControl,
+  recordCountOf,
+  validateBatch
+} from '../record/record-batch.ts'
 import { RecordScan } from '../record/record-scan.ts'
 
 /** As in the partition's own check of batches. */
@@ -14,7 +24,9 @@ const unpackedBytesMax = 16 * 1024 * 1024
 const turnBytesMax = 2 * 1024 * 1024
 
 /** Returns the settings of new topics that come from the broker's `compression_enabled` and `compression_type`. */
-export function compressionDefaults ({ compressionEnabled, compressionType }: BrokerConfig): Readonly<Record<string, string>> {
+export function compressionDefaults (
+  { compressionEnabled, compressionType }: BrokerConfig
+): Readonly<Record<string, string>> {
   return compressionEnabled ? { 'compression.type': compressionType === 'zlib' ? 'gzip' : compressionType } : {}
 }
 
@@ -25,7 +37,10 @@ export function compressionDefaults ({ compressionEnabled, compressionType }: Br
  * @param thresholdBytes  size of the smallest batch that is compressed
  * @param turn            counts the thread's turns
  */
-export function batchCompressor (thresholdBytes: number, turn: () => number): (batch: Uint8Array, type: string) => Uint8Array {
+export function batchCompressor (
+  thresholdBytes: number,
+  turn: () => number
+): (batch: Uint8Array, type: string) => Uint8Array {
   const scan = new RecordScan()
   let bytes = 0
   let lastTurn = -1
@@ -37,10 +52,14 @@ export function batchCompressor (thresholdBytes: number, turn: () => number): (b
     }
     if (batch.length < thresholdBytes || bytes + batch.length > turnBytesMax) return batch
     bytes += batch.length
-    if (validateBatch(batch, 0, batch.length) !== BatchFault.none || codecOf(batch, 0) === codec || isControl(batch, 0)) return batch
+    if (
+      validateBatch(batch, 0, batch.length) !== BatchFault.none || codecOf(batch, 0) === codec || isControl(batch, 0)
+    ) return batch
     const payload = batch.subarray(batchHeaderBytes)
     const records = unpacked(codecOf(batch, 0), payload)
-    if (records === undefined || !scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
+    if (records === undefined || !scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) {
+      return batch
+    }
     const packed = compress(codec, records)
     return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
   }

@@ -12,13 +12,22 @@ const answerMsMax = 1000
 export async function readTubes (network: Network, limit: number): Promise<ShownTubes | undefined> {
   const { metadata } = network
   const partition = metadata.byName(jobsTopic.name)?.partitions[0]
-  if (limit === 0 || partition === undefined || partition.leader !== metadata.cluster.self || partition.actor === noActor) return undefined
+  if (
+    limit === 0 || partition === undefined || partition.leader !== metadata.cluster.self || partition.actor === noActor
+  ) return undefined
   return await new Promise(resolve => {
-    network.ask({
-      answered: (_part, reply) => {
-        const { tubes, omitted, errorCode } = reply as TubesListed
-        resolve(reply.kind === 'tubes-listed' && errorCode === 0 ? { tubes, omitted } : undefined)
-      }
-    }, 0, partition.actor, { kind: 'list-tubes', tube: '', limit }, 0, answerMsMax)
+    network.ask(
+      {
+        answered: (_part, reply) => {
+          const { tubes, omitted, errorCode } = reply as TubesListed
+          resolve(reply.kind === 'tubes-listed' && errorCode === 0 ? { tubes, omitted } : undefined)
+        }
+      },
+      0,
+      partition.actor,
+      { kind: 'list-tubes', tube: '', limit },
+      0,
+      answerMsMax
+    )
   })
 }

@@ -21,7 +21,12 @@ export type FileKind = { readonly kind: 'client', readonly command: string } | {
  *
  * @param fileKind  says whether a --config file is a broker's or a client's, and which command that names
  */
-export function normalizeArguments (args: readonly string[], commands: ReadonlySet<string>, known: KnownFlags, fileKind: (path: string) => FileKind): string[] {
+export function normalizeArguments (
+  args: readonly string[],
+  commands: ReadonlySet<string>,
+  known: KnownFlags,
+  fileKind: (path: string) => FileKind
+): string[] {
   const rest: string[] = []
   let command: string | undefined
   let fromFlag: string | undefined

@@ -7,7 +7,13 @@ import { examples } from './help.ts'
 export type ClientRun<Flags> = (session: Session, flags: Flags, words: readonly string[]) => Promise<void>
 
 /** @param lines  examples, without the names of program and group */
-export function addClientCommand<Flags extends ClientFlags> (group: Command, name: string, about: string, lines: readonly string[], run: ClientRun<Flags>): Command {
+export function addClientCommand<Flags extends ClientFlags> (
+  group: Command,
+  name: string,
+  about: string,
+  lines: readonly string[],
+  run: ClientRun<Flags>
+): Command {
   return addConnectionFlags(group.command(name).description(about))
     .option('--json', 'JSON instead of text')
     .addHelpText('after', examples(...lines.map(line => `${group.name()} ${line}`)))
@@ -15,6 +21,10 @@ export function addClientCommand<Flags extends ClientFlags> (group: Command, nam
       // The library gives the arguments, then the flags, then the command itself.
       const flags = given.at(-2) as Flags
       const words = given.slice(0, -2).flat().filter(word => word !== undefined) as string[]
-      await withSession(`${group.name()} ${name.split(' ')[0]}`, flags, async session => await run(session, flags, words))
+      await withSession(
+        `${group.name()} ${name.split(' ')[0]}`,
+        flags,
+        async session => await run(session, flags, words)
+      )
     })
 }

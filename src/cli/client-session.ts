@@ -54,15 +54,25 @@ export const collect = (value: string, before: string[] | undefined): string[] =
 /** Flags of every command that talks to brokers. */
 export function addConnectionFlags (command: Command): Command {
   return command
-    .option('--broker <host:port>', 'broker to ask first; repeat it or use commas for more (default: RINGMQ_BROKER, else 127.0.0.1:9092)', collect)
-    .option('--config <file>', `client configuration, JSON or YAML (default: ${usualConfigFile} if it is there)`, collect)
+    .option(
+      '--broker <host:port>',
+      'broker to ask first; repeat it or use commas for more (default: RINGMQ_BROKER, else 127.0.0.1:9092)',
+      collect
+    )
+    .option(
+      '--config <file>',
+      `client configuration, JSON or YAML (default: ${usualConfigFile} if it is there)`,
+      collect
+    )
     .option('--log <file>', 'append log lines of this client to a file')
     .option('--timeout <duration>', 'longest wait for an answer (default: 10s)')
 }
 
 export function addClientFlags (command: Command, uses: readonly string[]): Command {
   addConnectionFlags(command)
-  for (const [name, flags, meaning] of sharedFlags) command.addOption(new Option(flags, meaning).hideHelp(!uses.includes(name)))
+  for (const [name, flags, meaning] of sharedFlags) {
+    command.addOption(new Option(flags, meaning).hideHelp(!uses.includes(name)))
+  }
   return command
 }
 
@@ -87,7 +97,18 @@ function loadConfig (flags: ClientFlags): LoadedClientConfig {
   const path = flags.config?.at(-1) ?? (existsSync(usualConfigFile) ? usualConfigFile : undefined)
   const { broker, log, timeout, topic, partition, message, offset, count, partitions, replicas } = flags
   return loadClient(
-    { brokerAddrs: broker?.join(','), logFile: log, timeoutMs: timeout, topic, partition, message, offset, count, partitions, replicas },
+    {
+      brokerAddrs: broker?.join(','),
+      logFile: log,
+      timeoutMs: timeout,
+      topic,
+      partition,
+      message,
+      offset,
+      count,
+      partitions,
+      replicas
+    },
     path === undefined ? undefined : readConfigFile(path),
     process.env
   )
@@ -101,7 +122,11 @@ export function withTopicSettings (flags: ClientFlags): ClientFlags {
 }
 
 /** Runs a client command. @throws CliError with the one line that says what failed */
-export async function withSession (name: string, flags: ClientFlags, run: (session: Session) => Promise<void>): Promise<void> {
+export async function withSession (
+  name: string,
+  flags: ClientFlags,
+  run: (session: Session) => Promise<void>
+): Promise<void> {
   const { config, warnings } = loadConfig(flags)
   for (const warning of warnings) console.error(`ringmq: ${warning}`)
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
@@ -123,7 +148,11 @@ export async function withSession (name: string, flags: ClientFlags, run: (sessi
   }
 }
 
-export const placeOf = ({ brokerAddrs, topic, timeoutMs }: ClientConfig): FailurePlace => ({ brokers: brokerAddrs.map(address => formatAddress(parseBroker(address))), topic, timeoutMs })
+export const placeOf = ({ brokerAddrs, topic, timeoutMs }: ClientConfig): FailurePlace => ({
+  brokers: brokerAddrs.map(address => formatAddress(parseBroker(address))),
+  topic,
+  timeoutMs
+})
 
 async function openClientLog (path: string): Promise<LogOutput> {
   const { openLog } = await import('../base/logging/logger.ts')

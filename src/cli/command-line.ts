@@ -1,10 +1,15 @@
 /** Builds command lines that the user can copy. */
 
 /** How the user starts this program: through npm in a checkout, through npx if that started it, else by its name. */
-export const programName = import.meta.filename.endsWith('.ts') ? 'npm run -s ringmq --' : process.env.npm_command === 'exec' ? 'npx ringmq' : 'ringmq'
+export const programName = import.meta.filename.endsWith('.ts')
+  ? 'npm run -s ringmq --'
+  : process.env.npm_command === 'exec'
+  ? 'npx ringmq'
+  : 'ringmq'
 
 /** Returns a name as a shell reads it: in quotes if it needs them. */
-export const shellWord = (name: string): string => /^[\w.:@%+-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
+export const shellWord = (name: string): string =>
+  /^[\w.:@%+-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
 
 const usualBroker = '127.0.0.1:9092'
 

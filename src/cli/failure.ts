@@ -37,17 +37,32 @@ export class CliError extends Error {
   }
 }
 
-export interface FailurePlace { readonly brokers: readonly string[], readonly topic: string, readonly timeoutMs: number }
+export interface FailurePlace {
+  readonly brokers: readonly string[]
+  readonly topic: string
+  readonly timeoutMs: number
+}
 
 /** @param place  where the command was working; undefined before it knew */
-export function describeFailure (error: unknown, place?: FailurePlace): { readonly text: string, readonly code: number } {
-  if (error instanceof ConfigError) return { text: error.problems.map(printable).join('\nringmq: '), code: exitCode.usage }
+export function describeFailure (
+  error: unknown,
+  place?: FailurePlace
+): { readonly text: string, readonly code: number } {
+  if (error instanceof ConfigError) {
+    return { text: error.problems.map(printable).join('\nringmq: '), code: exitCode.usage }
+  }
   return { text: printable(describeError(error, place)), code: codeOf(error) }
 }
 
 /** Kafka's names for what is not there. Some of them count as errors that may pass. */
 const absent = new Set([
-  'UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID', 'OFFSET_OUT_OF_RANGE', 'GROUP_ID_NOT_FOUND', 'TRANSACTIONAL_ID_NOT_FOUND', 'BROKER_ID_NOT_REGISTERED', 'RESOURCE_NOT_FOUND'
+  'UNKNOWN_TOPIC_OR_PARTITION',
+  'UNKNOWN_TOPIC_ID',
+  'OFFSET_OUT_OF_RANGE',
+  'GROUP_ID_NOT_FOUND',
+  'TRANSACTIONAL_ID_NOT_FOUND',
+  'BROKER_ID_NOT_REGISTERED',
+  'RESOURCE_NOT_FOUND'
 ])
 
 function codeOf (error: unknown): number {
@@ -69,15 +84,17 @@ function describeError (error: unknown, place: FailurePlace | undefined): string
 }
 
 const connectionAdvice: Readonly<Record<string, string>> = {
-  ECONNREFUSED: `nothing listens there; start a broker with: ${commandLine('broker')}, or name another with --broker HOST:PORT`,
-  ECONNRESET: 'the connection was cut; is this a broker\'s port?',
-  ENDED: 'the connection was cut; is this a broker\'s port?',
-  GARBLED: 'the answer is not that of a broker; is this a broker\'s port?',
-  ENOTFOUND: 'no such host; check the broker\'s address',
-  EAI_AGAIN: 'the host name could not be looked up; check the broker\'s address',
-  ETIMEDOUT: 'no answer; check the broker\'s address and the network',
-  EHOSTUNREACH: 'no way there; check the broker\'s address and the network',
-  ENETUNREACH: 'no way there; check the broker\'s address and the network'
+  ECONNREFUSED: `nothing listens there; start a broker with: ${
+    commandLine('broker')
+  }, or name another with --broker HOST:PORT`,
+  ECONNRESET: "the connection was cut; is this a broker's port?",
+  ENDED: "the connection was cut; is this a broker's port?",
+  GARBLED: "the answer is not that of a broker; is this a broker's port?",
+  ENOTFOUND: "no such host; check the broker's address",
+  EAI_AGAIN: "the host name could not be looked up; check the broker's address",
+  ETIMEDOUT: "no answer; check the broker's address and the network",
+  EHOSTUNREACH: "no way there; check the broker's address and the network",
+  ENETUNREACH: "no way there; check the broker's address and the network"
 }
 
 function describeConnection ({ address, code, node }: ConnectionError, { brokers, timeoutMs }: FailurePlace): string {
@@ -91,22 +108,38 @@ function describeConnection ({ address, code, node }: ConnectionError, { brokers
     const advice = silentPortAdvice(brokers) ?? 'try again, or a longer --timeout'
     return `no answer from ${brokers.join(' or ')} within ${timeoutMs} ms; ${advice}`
   }
-  return `cannot reach ${brokers.includes(address) ? brokers.join(' or ') : address} (${code}): ${connectionAdvice[code] ?? 'check the broker\'s address and the network'}`
+  return `cannot reach ${brokers.includes(address) ? brokers.join(' or ') : address} (${code}): ${
+    connectionAdvice[code] ?? "check the broker's address and the network"
+  }`
 }
 
 function describeRefusal (error: BrokerError, { topic, brokers, timeoutMs }: FailurePlace): string {
   const command = (words: string): string => commandLine(words, brokers)
   switch (error.code) {
-    case 'UNKNOWN_TOPIC_OR_PARTITION': return `there is no topic ${topic}; make it with: ${command(`create-topic --topic ${topic}`)}, or see what there is: ${command('list-topics')}`
-    case 'TOPIC_ALREADY_EXISTS': return `topic ${topic} exists already; see ${command(`describe-topic --topic ${topic}`)}`
-    case 'INVALID_TOPIC_EXCEPTION': return `${JSON.stringify(topic)} is no topic name; allowed: 1 to 249 letters, digits, ".", "_" or "-", not "." or ".."`
-    case 'INVALID_REPLICATION_FACTOR': return `--replicas: ${error.message}`
-    case 'OFFSET_OUT_OF_RANGE': return `${topic} has no such offset; use --offset earliest, or see what offsets there are: ${command(`describe-topic --topic ${topic}`)}`
+    case 'UNKNOWN_TOPIC_OR_PARTITION':
+      return `there is no topic ${topic}; make it with: ${
+        command(`create-topic --topic ${topic}`)
+      }, or see what there is: ${command('list-topics')}`
+    case 'TOPIC_ALREADY_EXISTS':
+      return `topic ${topic} exists already; see ${command(`describe-topic --topic ${topic}`)}`
+    case 'INVALID_TOPIC_EXCEPTION':
+      return `${
+        JSON.stringify(topic)
+      } is no topic name; allowed: 1 to 249 letters, digits, ".", "_" or "-", not "." or ".."`
+    case 'INVALID_REPLICATION_FACTOR':
+      return `--replicas: ${error.message}`
+    case 'OFFSET_OUT_OF_RANGE':
+      return `${topic} has no such offset; use --offset earliest, or see what offsets there are: ${
+        command(`describe-topic --topic ${topic}`)
+      }`
     case 'MESSAGE_TOO_LARGE':
-    case 'RECORD_LIST_TOO_LARGE': return 'a message is larger than the broker takes; see message_max_bytes in its configuration'
+    case 'RECORD_LIST_TOO_LARGE':
+      return 'a message is larger than the broker takes; see message_max_bytes in its configuration'
     case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'COORDINATOR_NOT_AVAILABLE':
-    case 'NOT_COORDINATOR': return `no broker coordinated the group within ${timeoutMs} ms (${error.code}); try again, or a longer --timeout`
-    default: return `the broker refused: ${error.message} (${error.code})`
+    case 'NOT_COORDINATOR':
+      return `no broker coordinated the group within ${timeoutMs} ms (${error.code}); try again, or a longer --timeout`
+    default:
+      return `the broker refused: ${error.message} (${error.code})`
   }
 }

@@ -28,16 +28,31 @@ import { programName } from './command-line.ts'
 /** The whole command line, without having run anything. */
 export function buildProgram (): Command {
   const program = new Command('ringmq')
-    .description('RingMQ: a message broker that speaks Kafka\'s protocol, and its client')
+    .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
     .version(version)
     .exitOverride()
     .showHelpAfterError('(--help shows what there is)')
-    .addHelpText('after', examples('broker', 'create-topic --topic demo --partitions 3', 'produce --topic demo --file app.log', 'consume --topic demo --follow', 'cluster status', 'group list', 'delay list --topic demo', 'jobs stats') +
-      `\n${programName} COMMAND --help shows the flags of a command, with examples.`)
+    .addHelpText(
+      'after',
+      examples(
+        'broker',
+        'create-topic --topic demo --partitions 3',
+        'produce --topic demo --file app.log',
+        'consume --topic demo --follow',
+        'cluster status',
+        'group list',
+        'delay list --topic demo',
+        'jobs stats'
+      ) +
+        `\n${programName} COMMAND --help shows the flags of a command, with examples.`
+    )
 
   addBrokerFlags(program.command('broker').description('start a broker'))
-    .addHelpText('after', examples('broker --data-dir data/2 --log-flush os', 'broker --config broker.yaml') +
-      '\nEach setting is also a key of the file and an environment variable: --log-flush, log.flush, RINGMQ_LOG_FLUSH.')
+    .addHelpText(
+      'after',
+      examples('broker --data-dir data/2 --log-flush os', 'broker --config broker.yaml') +
+        '\nEach setting is also a key of the file and an environment variable: --log-flush, log.flush, RINGMQ_LOG_FLUSH.'
+    )
     .action((flags: Record<string, unknown>) => runBroker(flags))
 
   addTopicCommands(program)
@@ -60,20 +75,31 @@ export function buildProgram (): Command {
 function knownFlags (program: Command): KnownFlags {
   const all = program.commands.flatMap(command => [command, ...command.commands])
   const options = all.flatMap(command => command.options)
-  const takesSettings = (command: Command): boolean => command.name() === 'broker' || command.parent?.name() === 'config'
-  const clientOnly = new Set(all.filter(command => !takesSettings(command)).flatMap(command => command.options.map(option => option.attributeName())))
+  const takesSettings = (command: Command): boolean =>
+    command.name() === 'broker' || command.parent?.name() === 'config'
+  const clientOnly = new Set(
+    all.filter(command => !takesSettings(command)).flatMap(command =>
+      command.options.map(option => option.attributeName())
+    )
+  )
   const names = (wanted: typeof options): Set<string> => new Set(wanted.map(option => option.long!.slice(2)))
   return {
     withValue: names(options.filter(option => option.required)),
     switches: names(options.filter(option => !option.required)),
     bare: names(options.filter(option => option.isBoolean())),
-    groups: new Map(program.commands.filter(command => command.commands.length > 0).map(command => [command.name(), new Set(command.commands.map(inner => inner.name()))])),
+    groups: new Map(
+      program.commands.filter(command => command.commands.length > 0).map(
+        command => [command.name(), new Set(command.commands.map(inner => inner.name()))]
+      )
+    ),
     brokerOnly: new Set(settingNames.map(name => settingFlag(name).slice(2)).filter(flag => !clientOnly.has(flag)))
   }
 }
 
 function fileKind (path: string): FileKind {
-  return isClientFile(readConfigFile(path)) ? { kind: 'client', command: clientConfig({ config: [path] }).commandType } : { kind: 'broker' }
+  return isClientFile(readConfigFile(path))
+    ? { kind: 'client', command: clientConfig({ config: [path] }).commandType }
+    : { kind: 'broker' }
 }
 
 /** Runs the command that `args` (without program and script) say. Returns the exit code; prints failures as one line on stderr. */

@@ -21,5 +21,7 @@ export function onStopSignal (stop: (exitCode: number) => void): () => void {
     }
   }
   process.on('SIGINT', listener).on('SIGTERM', listener)
-  return () => { process.off('SIGINT', listener).off('SIGTERM', listener) }
+  return () => {
+    process.off('SIGINT', listener).off('SIGTERM', listener)
+  }
 }

@@ -22,9 +22,18 @@ export interface WaitOptions {
  * @param total  what `left` says when nothing is done yet; 0: what it says first
  * @throws CliError  the time is up; the cluster goes on all the same
  */
-export async function waitUntilNone (left: () => Promise<number>, { waitTimeout, timeoutMs, brokers }: WaitOptions, total = 0): Promise<void> {
+export async function waitUntilNone (
+  left: () => Promise<number>,
+  { waitTimeout, timeoutMs, brokers }: WaitOptions,
+  total = 0
+): Promise<void> {
   const waitMs = parseDuration(waitTimeout)
-  if (waitMs === undefined) throw new CliError(`--wait-timeout: ${JSON.stringify(waitTimeout)} is not allowed; allowed: a duration such as 30s, 10m or 1h`, exitCode.usage)
+  if (waitMs === undefined) {
+    throw new CliError(
+      `--wait-timeout: ${JSON.stringify(waitTimeout)} is not allowed; allowed: a duration such as 30s, 10m or 1h`,
+      exitCode.usage
+    )
+  }
   const deadlineMs = systemClock.monotonicMs() + waitMs
   let bar: Progress | undefined
   try {
@@ -34,7 +43,14 @@ export async function waitUntilNone (left: () => Promise<number>, { waitTimeout,
       bar ??= await showProgress('{bar} {value}/{total} partitions', total)
       bar?.update(total - count)
       if (count === 0) return
-      if (systemClock.monotonicMs() > deadlineMs) throw new CliError(`${count} of ${total} are still on their way after ${waitTimeout}, and go on; see ${commandLine('cluster status', brokers)}`, exitCode.timedOut)
+      if (systemClock.monotonicMs() > deadlineMs) {
+        throw new CliError(
+          `${count} of ${total} are still on their way after ${waitTimeout}, and go on; see ${
+            commandLine('cluster status', brokers)
+          }`,
+          exitCode.timedOut
+        )
+      }
       await setTimeout(pollMs)
     }
   } finally {

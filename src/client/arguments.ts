@@ -33,8 +33,13 @@ export type Duration = number | `${number}${DurationUnit}` | `${number}${string}
 
 /** The last word of a duration. */
 export type DurationUnit =
-  | 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
-  | `${'millisecond' | 'second' | 'sec' | 'minute' | 'min' | 'hour' | 'hr' | 'day' | 'week'}${'' | 's'}`
+  'ms' |
+  's' |
+  'm' |
+  'h' |
+  'd' |
+  'w' |
+  `${'millisecond' | 'second' | 'sec' | 'minute' | 'min' | 'hour' | 'hr' | 'day' | 'week'}${'' | 's'}`
 
 /** Bytes, or text such as `'1MB'` or `'64KiB'`. */
 export type Size = number | `${number}${string}B`
@@ -95,7 +100,9 @@ export function requireMoment (name: string, moment: Moment): number {
 /** Undefined: all names are known. A misspelt option would have no effect. */
 export function optionsProblem (options: object | undefined, names: readonly string[]): RingMQError | undefined {
   for (const name in options) {
-    if (!names.includes(name)) return new RingMQError('INVALID_ARGUMENT', `there is no option ${name}${suggestion(name, names)}`)
+    if (!names.includes(name)) {
+      return new RingMQError('INVALID_ARGUMENT', `there is no option ${name}${suggestion(name, names)}`)
+    }
   }
   return undefined
 }
@@ -103,13 +110,18 @@ export function optionsProblem (options: object | undefined, names: readonly str
 /** Undefined: nothing is wrong with it. */
 export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
-  if (value !== null && !isBytes(value)) return topicProblem(topic) ?? invalidArgument('value', value, 'text, a Uint8Array or null; JSON.stringify makes text of an object')
+  if (value !== null && !isBytes(value)) {
+    return topicProblem(topic) ??
+      invalidArgument('value', value, 'text, a Uint8Array or null; JSON.stringify makes text of an object')
+  }
   if (key !== undefined && key !== null && !isBytes(key)) return invalidArgument('key', key, 'text or a Uint8Array')
   return topicProblem(topic) ?? (headers === undefined ? undefined : headersProblem(headers))
 }
 
 function headersProblem (headers: NonNullable<RawMessage['headers']>): RingMQError | undefined {
-  if (typeof headers !== 'object' || headers === null) return invalidArgument('headers', headers, 'an object with the value of each header')
+  if (typeof headers !== 'object' || headers === null) {
+    return invalidArgument('headers', headers, 'an object with the value of each header')
+  }
   if (headers instanceof Map) warnOnce('headers in a Map are not sent: pass Object.fromEntries(headers)')
   for (const name of Object.keys(headers)) {
     const value = headers[name]

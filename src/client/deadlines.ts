@@ -39,7 +39,8 @@ export function retryDelayMs (failures: number, deadlineMs = Infinity): number {
 }
 
 /** Whether a retry can still start before the deadline, a time of the monotonic clock. */
-export const hasTimeToRetry = (deadlineMs: number): boolean => systemClock.monotonicMs() + retryBackOff.firstMs < deadlineMs
+export const hasTimeToRetry = (deadlineMs: number): boolean =>
+  systemClock.monotonicMs() + retryBackOff.firstMs < deadlineMs
 
 /**
  * Calls `expire` at a time of the monotonic clock, but not before the process has read what is in its sockets.
@@ -101,7 +102,7 @@ export async function retrying<T> (
 ): Promise<T> {
   const deadlineMs = outage?.deadlineMs ?? systemClock.monotonicMs() + timeoutMs
   let inTime = inTimeFor(outage)
-  for (let failures = 1; ; failures++) {
+  for (let failures = 1;; failures++) {
     try {
       return await attempt(inTime)
     } catch (error) {

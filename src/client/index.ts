@@ -14,7 +14,12 @@ export type { GroupConsumer } from './consumer/group-consumer.ts'
 export type { CloseOptions } from './runs.ts'
 export type { TransactionalConsumer } from './transactions/transactional-consumer.ts'
 export type { TransactionalWorker } from './transactions/transactional-work.ts'
-export type { AssignmentListener, ConsumerOptions, GroupOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
+export type {
+  AssignmentListener,
+  ConsumerOptions,
+  GroupOptions,
+  TransactionalConsumerOptions
+} from './consumer/consumer-options.ts'
 export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
 export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from './reader/reader.ts'
@@ -22,21 +27,62 @@ export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
 export type { ConsumedMessage } from './reader/message-feed.ts'
 export type { DelayedMessage, DelayedStats, MessageName, OwnName } from './delayed/delayed-message.ts'
 export type {
-  Bytes, CallOptions, Duration, DurationUnit, HeaderValue, Moment, ProduceMessage, Size
+  Bytes,
+  CallOptions,
+  Duration,
+  DurationUnit,
+  HeaderValue,
+  Moment,
+  ProduceMessage,
+  Size
 } from './arguments.ts'
-export type { DelayedProducer, DelayedStatsOptions, DelayLevel, DelayOptions, ListOptions } from './delayed/delayed-producer.ts'
-export type { CommitEvent, ConnectionEvent, FailureEvent, ProcessEvent, RequestRetryEvent, SendEvent } from './tracing/diagnostics.ts'
+export type {
+  DelayedProducer,
+  DelayedStatsOptions,
+  DelayLevel,
+  DelayOptions,
+  ListOptions
+} from './delayed/delayed-producer.ts'
+export type {
+  CommitEvent,
+  ConnectionEvent,
+  FailureEvent,
+  ProcessEvent,
+  RequestRetryEvent,
+  SendEvent
+} from './tracing/diagnostics.ts'
 export { SendBatchError } from './producer/message-to-send.ts'
 export type { MessageToSend, SentMessage } from './producer/message-to-send.ts'
 export type { GroupMemberName, OffsetToCommit, Producer, Transaction } from './producer/producer.ts'
-export type { MessageContent, OrderedMessage, OrderedProducer, OrderedProducerOptions } from './ordered/ordered-producer.ts'
+export type {
+  MessageContent,
+  OrderedMessage,
+  OrderedProducer,
+  OrderedProducerOptions
+} from './ordered/ordered-producer.ts'
 export type { Acks, Compression, Partitioner, ProducerOptions } from './producer/producer-options.ts'
-export type { DeadLetterChoice, DeadLetterFilter, DeadLetters, DeadLettersOptions, FailedMessage, FailureInfo, HandleOptions } from './retries/dead-letters.ts'
+export type {
+  DeadLetterChoice,
+  DeadLetterFilter,
+  DeadLetters,
+  DeadLettersOptions,
+  FailedMessage,
+  FailureInfo,
+  HandleOptions
+} from './retries/dead-letters.ts'
 export type { DeadLetter, RetriedMessage } from './retries/failed-message.ts'
 export type { RetryingConsumer, RetryingConsumerOptions, RetryingRunOptions } from './retries/retrying-consumer.ts'
 export type { RetryMode, RetryPolicy } from './retries/retry-policy.ts'
 export { TransactionState } from './half/transaction-producer.ts'
-export type { CheckedMessage, DecidedMessage, SendOptions, TransactionListener, TransactionOptions, TransactionProducer, TransactionResult } from './half/transaction-producer.ts'
+export type {
+  CheckedMessage,
+  DecidedMessage,
+  SendOptions,
+  TransactionListener,
+  TransactionOptions,
+  TransactionProducer,
+  TransactionResult
+} from './half/transaction-producer.ts'
 export type { RingMQErrorCode } from './errors/error.ts'
 export type { ErrorName } from '../base/domain/error-code.ts'
 export type { BrokerInfo } from './cluster/cluster.ts'

@@ -44,7 +44,8 @@ export interface OpenClient {
 
 const works = { OrderedWork, PortionWork, TransactionalWork }
 
-export const openClient = (options: ClusterOptions, handlers?: Runs): OpenClient => clientOn(new Cluster(options), handlers)
+export const openClient = (options: ClusterOptions, handlers?: Runs): OpenClient =>
+  clientOn(new Cluster(options), handlers)
 
 export function clientOn (cluster: Cluster, handlers = new Runs('client')): OpenClient {
   const admission = new Admission()
@@ -60,7 +61,8 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
       reports: new DelayedReports(router, admission)
     },
     transactions: new TransactionParts(router, admission, messages, handlers),
-    runTransactions: (options, settings = producerSettings()) => new TransactionRunner(router, admission, options, settings),
+    runTransactions: (options, settings = producerSettings()) =>
+      new TransactionRunner(router, admission, options, settings),
     produce: settings => {
       const { transactionalId = `producer-${uuidHex(cryptoChance)}`, transactionMs } = settings
       return {
@@ -70,7 +72,8 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
       }
     },
     produceOrdered: settings => new OrderedWriter(router, admission, settings, handlers.draining),
-    consume: async (options, begin, signals) => await runOutsideSpans(async () => await new ConsumerLoop(router, options, begin, signals).run()),
+    consume: async (options, begin, signals) =>
+      await runOutsideSpans(async () => await new ConsumerLoop(router, options, begin, signals).run()),
     works,
     readTopic: async options => await TopicReading.begin(router, admission, options)
   }

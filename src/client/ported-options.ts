@@ -37,7 +37,11 @@ export function portedOptions<Options extends object> (options: Options, { renam
   const result: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(options)) {
     const counterpart = Object.hasOwn(renamed, name) ? renamed[name]! : name
-    const instead = Object.hasOwn(replaced, name) ? replaced[name] : counterpart !== name && counterpart in options ? `${counterpart} is given, too` : undefined
+    const instead = Object.hasOwn(replaced, name)
+      ? replaced[name]
+      : counterpart !== name && counterpart in options
+      ? `${counterpart} is given, too`
+      : undefined
     if (instead === undefined) result[counterpart] = value
     else warnOnce(`option ${name} has no effect: ${instead}`)
   }

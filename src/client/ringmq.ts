@@ -99,7 +99,14 @@ export class RingMQ {
     const name = settings.transactionalId ?? text
     const known = this.#producers.get(name)
     if (known !== undefined) {
-      if (known.settings !== text) throw new RingMQError('INVALID_ARGUMENT', `this client has a producer with the transactional id ${JSON.stringify(name)} and other options: ${known.settings}`)
+      if (known.settings !== text) {
+        throw new RingMQError(
+          'INVALID_ARGUMENT',
+          `this client has a producer with the transactional id ${
+            JSON.stringify(name)
+          } and other options: ${known.settings}`
+        )
+      }
       return known.producer.serializing(options?.serializers)
     }
     const producer = new Producer(settings, new LazyParts(async () => (await this.#open()).produce(settings)))
@@ -114,7 +121,9 @@ export class RingMQ {
    * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
    * @throws RingMQError  INVALID_ARGUMENT
    */
-  orderedProducer<Key = Bytes, Value = Bytes> (options?: OrderedProducerOptions<Key, Value>): OrderedProducer<Key, Value> {
+  orderedProducer<Key = Bytes, Value = Bytes> (
+    options?: OrderedProducerOptions<Key, Value>
+  ): OrderedProducer<Key, Value> {
     const settings = producerSettings(orderedOptions(options))
     const name = JSON.stringify(settings)
     const load = async (): Promise<OrderedWriter> => (await this.#open()).produceOrdered(settings)
@@ -149,7 +158,9 @@ export class RingMQ {
    * const consumer = client.transactionalConsumer({ group: 'billing', topics: ['orders'] })
    * await consumer.run((messages, tx) => { for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
    */
-  transactionalConsumer<Key = Buffer, Value = Buffer> (options: TransactionalConsumerOptions<Key, Value>): TransactionalConsumer<Key, Value> {
+  transactionalConsumer<Key = Buffer, Value = Buffer> (
+    options: TransactionalConsumerOptions<Key, Value>
+  ): TransactionalConsumer<Key, Value> {
     return new TransactionalConsumer(options, this.#runs, async () => await this.#open())
   }
 
@@ -160,7 +171,9 @@ export class RingMQ {
    * const consumer = client.retryingConsumer({ group: 'mails', topics: ['orders'], retry: { maxRetries: 5 } })
    * await consumer.run(async ({ value }) => { await sendMail(value) })
    */
-  retryingConsumer<Key = Buffer, Value = Buffer> (options: RetryingConsumerOptions<Key, Value>): RetryingConsumer<Key, Value> {
+  retryingConsumer<Key = Buffer, Value = Buffer> (
+    options: RetryingConsumerOptions<Key, Value>
+  ): RetryingConsumer<Key, Value> {
     return new RetryingConsumer(options, this.#runs, async () => await this.#open())
   }
 

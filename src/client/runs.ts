@@ -159,7 +159,9 @@ export class Runs {
       const graceMsMin = this.#parent === undefined ? clientGraceMsMin : 0
       if (pulled !== undefined) run.ended.then(startTimer(Math.max(pulled.graceMs, graceMsMin), pulled.end))
       if (pulled === undefined && !own.includes(run)) return []
-      return endsWithin(run.ended, own.includes(run) ? ownHandlerMs : ownLoopMs).then(async hasEnded => hasEnded && await closed)
+      return endsWithin(run.ended, own.includes(run) ? ownHandlerMs : ownLoopMs).then(async hasEnded =>
+        hasEnded && await closed
+      )
     })
     await Promise.race([closed, ...waitsForCaller])
   }

@@ -15,7 +15,9 @@ type Fields = Readonly<Record<string, unknown>>
 /** @throws Error  it is no answer to `discover` */
 export function readDiscovered (value: unknown): Discovered {
   const fields = object(value)
-  const clusterId = fields.clusterId === undefined || fields.clusterId === null ? undefined : text(fields, 'clusterId', idPattern)
+  const clusterId = fields.clusterId === undefined || fields.clusterId === null
+    ? undefined
+    : text(fields, 'clusterId', idPattern)
   return {
     nodeName: text(fields, 'nodeName', namePattern),
     directoryId: text(fields, 'directoryId', idPattern),
@@ -42,7 +44,9 @@ export function readJoinAnswer (value: unknown): JoinAnswer {
   if (fields.kind !== 'joined') throw malformed('kind')
   const errorCode = number(fields, 'errorCode', -1, 2 ** 15 - 1)
   if (errorCode !== ErrorCode.NONE) {
-    const reason = typeof fields.errorMessage === 'string' ? fields.errorMessage.slice(0, reasonMax) : errorName(errorCode)
+    const reason = typeof fields.errorMessage === 'string'
+      ? fields.errorMessage.slice(0, reasonMax)
+      : errorName(errorCode)
     // A name that is in use may be that of this very node before its disk was erased, which is given up after a while.
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }
@@ -84,7 +88,11 @@ function readPeer (value: unknown): PeerAddress {
 
 function readFounder (value: unknown): Founder {
   const fields = object(value)
-  return { ...readPeer(fields), nodeName: text(fields, 'nodeName', namePattern), directoryId: text(fields, 'directoryId', idPattern) }
+  return {
+    ...readPeer(fields),
+    nodeName: text(fields, 'nodeName', namePattern),
+    directoryId: text(fields, 'directoryId', idPattern)
+  }
 }
 
 const malformed = (field: string): Error => new Error(`not understood: its field ${field} is wrong`)

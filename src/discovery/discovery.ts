@@ -10,13 +10,16 @@ import { clusterRecordOf, type Membership } from './membership.ts'
 
 export interface Discovery {
   /** Where other members may be found: what was known at the start, and in etcd's words where it knows better. */
-  peers (): readonly PeerAddress[]
+  peers(): readonly PeerAddress[]
   /** At most some seconds; what was registered is taken back. */
-  close (): Promise<void>
+  close(): Promise<void>
 }
 
 export interface DiscoveryOptions {
-  readonly config: Pick<BrokerConfig, 'nodeId' | 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'>
+  readonly config: Pick<
+    BrokerConfig,
+    'nodeId' | 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'
+  >
   readonly membership: Membership
   readonly directoryId: string
   /** Where others find this broker. */
@@ -31,7 +34,11 @@ export async function openDiscovery (options: DiscoveryOptions): Promise<Discove
   const { config, membership } = options
   if (config.discoveryType !== 'etcd') return { peers: () => membership.peers, close: async () => {} }
   const { clusterId, nodeId, member, metadataInitialVoters: founders } = membership
-  const [{ EtcdClient }, { EtcdCluster }, { EtcdRegistration }] = await Promise.all([import('./etcd-client.ts'), import('./etcd-cluster.ts'), import('./etcd-registration.ts')])
+  const [{ EtcdClient }, { EtcdCluster }, { EtcdRegistration }] = await Promise.all([
+    import('./etcd-client.ts'),
+    import('./etcd-cluster.ts'),
+    import('./etcd-registration.ts')
+  ])
   const registration = new EtcdRegistration({
     cluster: new EtcdCluster(new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs), config.clusterName),
     self: { clusterId, nodeName: config.nodeId, directoryId: options.directoryId, nodeId, member, ...options.address },

@@ -17,17 +17,17 @@ export type Lease = string
 
 export interface EtcdPort {
   /** Writes the key unless it is there; returns the value that is there afterwards. */
-  putOnce (key: string, value: string): Promise<string>
+  putOnce(key: string, value: string): Promise<string>
   /** `lease`: the key goes with it. Returns false: there is no such lease any more. */
-  put (key: string, value: string, lease: Lease): Promise<boolean>
+  put(key: string, value: string, lease: Lease): Promise<boolean>
   /** Values by key. */
-  list (prefix: string): Promise<ReadonlyMap<string, string>>
-  grant (seconds: number): Promise<Lease>
+  list(prefix: string): Promise<ReadonlyMap<string, string>>
+  grant(seconds: number): Promise<Lease>
   /** Returns false: the lease has ended, and its keys are gone. */
-  keepAlive (lease: Lease): Promise<boolean>
-  revoke (lease: Lease): Promise<void>
+  keepAlive(lease: Lease): Promise<boolean>
+  revoke(lease: Lease): Promise<void>
   /** Ends the calls that are under way. */
-  close (): void
+  close(): void
 }
 
 /** No endpoint of etcd answered as it should: the message says which one how. */
@@ -77,7 +77,9 @@ export class EtcdClient implements EtcdPort {
   }
 
   async list (prefix: string): Promise<ReadonlyMap<string, string>> {
-    return keyValues(await this.#call('kv/range', { key: base64(prefix), range_end: base64(after(prefix)), limit: String(keysMax) }))
+    return keyValues(
+      await this.#call('kv/range', { key: base64(prefix), range_end: base64(after(prefix)), limit: String(keysMax) })
+    )
   }
 
   async grant (seconds: number): Promise<Lease> {
@@ -116,7 +118,15 @@ export class EtcdClient implements EtcdPort {
       const index = (first + tried) % this.#endpoints.length
       const endpoint = this.#endpoints[index]!
       try {
-        const answer = readAnswer(await post(parseAddress(endpoint)!, `/v3/${path}`, JSON.stringify(body), this.#timeoutMs, this.#closing.signal))
+        const answer = readAnswer(
+          await post(
+            parseAddress(endpoint)!,
+            `/v3/${path}`,
+            JSON.stringify(body),
+            this.#timeoutMs,
+            this.#closing.signal
+          )
+        )
         this.#next = index
         return answer
       } catch (error) {
@@ -139,7 +149,14 @@ function post (to: HostPort, path: string, body: string, timeoutMs: number, clos
   return new Promise((resolve, reject) => {
     const late = AbortSignal.timeout(timeoutMs)
     const signal = AbortSignal.any([late, closing])
-    const request = http.request({ ...to, path, method: 'POST', agent: false, signal, headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) } })
+    const request = http.request({
+      ...to,
+      path,
+      method: 'POST',
+      agent: false,
+      signal,
+      headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
+    })
     const fail = (error: Error): void => {
       if (late.aborted) reject(new Error(`no answer within ${timeoutMs} ms`))
       else reject(error)
@@ -176,7 +193,10 @@ function readAnswer ({ status, text }: HttpAnswer): Json {
   // A stream has an object in `error`: etcd 3.4 and 3.5 name the code `grpc_code` there, 3.6 `code`. Any other call has code and message in
   // the answer itself; up to 3.5 they stand beside the message as text in `error`, 3.6 has no `error`.
   const error = typeof answer.error === 'object' ? object(answer.error) : answer
-  throw new EtcdError(String(error.message ?? error.error ?? `HTTP ${status}`), Number(error.code ?? error.grpc_code ?? 0))
+  throw new EtcdError(
+    String(error.message ?? error.error ?? `HTTP ${status}`),
+    Number(error.code ?? error.grpc_code ?? 0)
+  )
 }
 
 function reasonOf (error: unknown): string {
@@ -189,6 +209,8 @@ const fromBase64 = (value: unknown): string => typeof value === 'string' ? Buffe
 const object = (value: unknown): Json => typeof value === 'object' && value !== null ? value as Json : {}
 const array = (value: unknown): Json[] => Array.isArray(value) ? value.map(object) : []
 /** Empty fields are left out of the answer. */
-const keyValues = (range: Json): Map<string, string> => new Map(array(range.kvs).map(({ key, value }) => [fromBase64(key), fromBase64(value)]))
+const keyValues = (range: Json): Map<string, string> =>
+  new Map(array(range.kvs).map(({ key, value }) => [fromBase64(key), fromBase64(value)]))
 /** The first key that does not begin with `prefix`, which ends with a slash. */
-const after = (prefix: string): string => prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)
+const after = (prefix: string): string =>
+  prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)

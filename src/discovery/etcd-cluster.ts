@@ -45,16 +45,25 @@ export class EtcdCluster {
 
   /** Founds the cluster, unless it is; returns what was written, now or long ago. @throws EtcdError */
   async found ({ clusterId, nodeName, directoryId, host, port }: ClusterRecord): Promise<ClusterRecord> {
-    const text = await this.#etcd.putOnce(this.#clusterKey, JSON.stringify({ format: formatVersion, clusterId, nodeName, directoryId, host, port }))
+    const text = await this.#etcd.putOnce(
+      this.#clusterKey,
+      JSON.stringify({ format: formatVersion, clusterId, nodeName, directoryId, host, port })
+    )
     const record = readRecord(text)
-    if (record === undefined) throw new DiscoveryError(`etcd has something else at ${this.#clusterKey}: choose another cluster_name, or delete it`)
+    if (record === undefined) {
+      throw new DiscoveryError(
+        `etcd has something else at ${this.#clusterKey}: choose another cluster_name, or delete it`
+      )
+    }
     return record
   }
 
   /** Members that are there, or were a moment ago. @throws EtcdError */
   async brokers (): Promise<BrokerRecord[]> {
     const texts = [...(await this.#etcd.list(this.#brokersPrefix)).values()]
-    return texts.map(readRecord).filter((record): record is BrokerRecord => record !== undefined && Number.isInteger(record.member) && Number.isInteger(record.nodeId))
+    return texts.map(readRecord).filter((record): record is BrokerRecord =>
+      record !== undefined && Number.isInteger(record.member) && Number.isInteger(record.nodeId)
+    )
   }
 
   async grant (seconds: number): Promise<Lease> {
@@ -63,7 +72,11 @@ export class EtcdCluster {
 
   /** Writes where this broker is. Returns false: the lease has ended. @throws EtcdError */
   async register (record: BrokerRecord, lease: Lease): Promise<boolean> {
-    return await this.#etcd.put(this.#brokersPrefix + record.directoryId, JSON.stringify({ format: formatVersion, ...record }), lease)
+    return await this.#etcd.put(
+      this.#brokersPrefix + record.directoryId,
+      JSON.stringify({ format: formatVersion, ...record }),
+      lease
+    )
   }
 
   async keepAlive (lease: Lease): Promise<boolean> {
@@ -85,7 +98,8 @@ function readRecord (text: string): ClusterRecord & Partial<BrokerRecord> | unde
   try {
     const record = JSON.parse(text) as Partial<BrokerRecord>
     const { clusterId, nodeName, directoryId, host, port } = record
-    const isRecord = [clusterId, directoryId].every(id => typeof id === 'string' && idPattern.test(id)) && typeof nodeName === 'string' && typeof host === 'string' && Number.isInteger(port)
+    const isRecord = [clusterId, directoryId].every(id => typeof id === 'string' && idPattern.test(id)) &&
+      typeof nodeName === 'string' && typeof host === 'string' && Number.isInteger(port)
     return isRecord ? record as ClusterRecord & Partial<BrokerRecord> : undefined
   } catch {
     return undefined
@@ -108,13 +122,21 @@ export async function joinByEtcd (newcomer: Newcomer, cluster: EtcdCluster, clus
       if (record.directoryId === directoryId) {
         logger.info({ cluster: record.clusterId }, 'etcd holds no cluster yet; this broker creates it')
         const founder = founderOf(nodeName, directoryId, address)
-        return { clusterId: record.clusterId, nodeId: founder.nodeId, member: founder.member, founders: [founder], peers: [] }
+        return {
+          clusterId: record.clusterId,
+          nodeId: founder.nodeId,
+          member: founder.member,
+          founders: [founder],
+          peers: []
+        }
       }
       const members = await waiting.unlessStopped(membersToAsk(record, cluster, directoryId))
       const heard = await Promise.all(members.map(async address => await discover(newcomer, record.clusterId, address)))
       const joined = await askToJoin(newcomer, record.clusterId, heard.filter(one => typeof one !== 'string'))
       if (typeof joined !== 'string') return joined
-      what = `cluster ${record.clusterId} to register this broker (${[...heard.filter(one => typeof one === 'string'), joined].filter(reason => reason !== '').join('; ')})`
+      what = `cluster ${record.clusterId} to register this broker (${
+        [...heard.filter(one => typeof one === 'string'), joined].filter(reason => reason !== '').join('; ')
+      })`
     } catch (error) {
       waiting.throwIfStopped()
       if (error instanceof DiscoveryError) throw error
@@ -126,13 +148,19 @@ export async function joinByEtcd (newcomer: Newcomer, cluster: EtcdCluster, clus
 
 /** Those that say they are there, and the founder, who may have had no time to say so. */
 async function membersToAsk (record: ClusterRecord, cluster: EtcdCluster, directoryId: string): Promise<HostPort[]> {
-  const there = (await cluster.brokers()).filter(broker => broker.clusterId === record.clusterId && broker.directoryId !== directoryId)
+  const there = (await cluster.brokers()).filter(broker =>
+    broker.clusterId === record.clusterId && broker.directoryId !== directoryId
+  )
   const founderIsThere = there.some(broker => broker.directoryId === record.directoryId)
   return (founderIsThere ? there : [...there, record]).map(({ host, port }) => ({ host, port }))
 }
 
 /** What the member at this address knows of its cluster; in words why it is of no use. */
-async function discover ({ calls, timeoutMs, waiting }: Newcomer, clusterId: string, address: HostPort): Promise<Discovered | string> {
+async function discover (
+  { calls, timeoutMs, waiting }: Newcomer,
+  clusterId: string,
+  address: HostPort
+): Promise<Discovered | string> {
   const at = formatAddress(address)
   try {
     const heard = readDiscovered(await waiting.unlessStopped(calls.discover(address, timeoutMs)))

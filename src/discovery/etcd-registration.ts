@@ -15,9 +15,9 @@ const roundMs = 5000
 
 export interface DiscoveryMetrics {
   /** Whether others can find this broker. */
-  registered (yes: boolean): void
+  registered(yes: boolean): void
   /** A round that etcd did not answer. */
-  failed (): void
+  failed(): void
 }
 
 export interface RegistrationOptions {
@@ -96,7 +96,12 @@ export class EtcdRegistration {
       if (this.#stop.signal.aborted) return
       metrics.failed()
       metrics.registered(false)
-      if (this.#reachable !== false) logger.warn({ reason: (error as Error).message }, 'etcd does not answer; the cluster keeps working, but no broker can join until etcd is back')
+      if (this.#reachable !== false) {
+        logger.warn(
+          { reason: (error as Error).message },
+          'etcd does not answer; the cluster keeps working, but no broker can join until etcd is back'
+        )
+      }
       this.#reachable = false
     }
   }
@@ -107,7 +112,12 @@ export class EtcdRegistration {
     const { clusterId } = await cluster.found(founder)
     const foreign = clusterId !== self.clusterId
     // Running on is right: what is here was acknowledged. The next start refuses.
-    if (foreign && !this.#foreign) logger.error({ cluster: self.clusterId, inEtcd: clusterId }, 'etcd holds another cluster under this cluster_name; brokers that start now will join that cluster')
+    if (foreign && !this.#foreign) {
+      logger.error(
+        { cluster: self.clusterId, inEtcd: clusterId },
+        'etcd holds another cluster under this cluster_name; brokers that start now will join that cluster'
+      )
+    }
     this.#foreign = foreign
   }
 
@@ -133,4 +143,5 @@ export class EtcdRegistration {
 }
 
 const sameRecord = (one: BrokerRecord, other: BrokerRecord): boolean =>
-  one.directoryId === other.directoryId && one.clusterId === other.clusterId && one.member === other.member && one.host === other.host && one.port === other.port
+  one.directoryId === other.directoryId && one.clusterId === other.clusterId && one.member === other.member &&
+  one.host === other.host && one.port === other.port

@@ -19,7 +19,17 @@ import { type Chance, uuidHex } from '../base/prng.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { readDiscovered } from './answers.ts'
 import type { EtcdCluster } from './etcd-cluster.ts'
-import { aloneIn, clusterRecordOf, DiscoveryError, foreignCluster, founderOf, type Joined, joinedOf, type Membership, membershipOf } from './membership.ts'
+import {
+  aloneIn,
+  clusterRecordOf,
+  DiscoveryError,
+  foreignCluster,
+  founderOf,
+  type Joined,
+  joinedOf,
+  type Membership,
+  membershipOf
+} from './membership.ts'
 import { endpointsOf, type Newcomer, raftAddresses } from './newcomer.ts'
 import type { Discovered, PeerCalls } from './peer-calls.ts'
 import { type Sleep, Waiting, within } from './waiting.ts'
@@ -27,8 +37,17 @@ import { type Sleep, Waiting, within } from './waiting.ts'
 /** Longest wait for others to say whether they are in another cluster: a broker that has its place starts without them. */
 const lookMsMax = 1000
 
-export type MembershipConfig = Pick<BrokerConfig,
-  'nodeId' | 'raftAddr' | 'advertisedRaftAddr' | 'rack' | 'clusterName' | 'discoveryType' | 'discoveryEndpoints' | 'discoveryTimeoutMs'>
+export type MembershipConfig = Pick<
+  BrokerConfig,
+  'nodeId' |
+  'raftAddr' |
+  'advertisedRaftAddr' |
+  'rack' |
+  'clusterName' |
+  'discoveryType' |
+  'discoveryEndpoints' |
+  'discoveryTimeoutMs'
+>
 
 export interface FindOptions {
   readonly config: MembershipConfig
@@ -63,18 +82,33 @@ export async function findMembership (options: FindOptions): Promise<Membership>
   if (addresses !== undefined) {
     // Who asks in this moment hears nothing to rely on: neither that it is fresh, nor of a member.
     const { bind, address } = addresses
-    await reserve(options.calls, bind, { nodeName: config.nodeId, directoryId, ...address, endpoints: [], clusterId: known?.clusterId ?? 'unknown', nodeId: 0, member: 0, founders: [] })
+    await reserve(options.calls, bind, {
+      nodeName: config.nodeId,
+      directoryId,
+      ...address,
+      endpoints: [],
+      clusterId: known?.clusterId ?? 'unknown',
+      nodeId: 0,
+      member: 0,
+      founders: []
+    })
   }
   if (directory === undefined) return aloneIn(uuidHex(chance), config.nodeId, directoryId, true)
   if (known !== undefined) return await asBefore(options, known)
   if (addresses === undefined) {
-    if (!isAlone) throw new DiscoveryError('raft_addr is needed in a cluster: the address at which other brokers reach this one')
+    if (!isAlone) {
+      throw new DiscoveryError('raft_addr is needed in a cluster: the address at which other brokers reach this one')
+    }
     const membership = aloneIn(uuidHex(chance), config.nodeId, directoryId, true)
     await directory.identify(membership.clusterId, membership.nodeId)
     return membership
   }
   if (isAlone) {
-    throw new DiscoveryError(`raft_addr is set, but nothing says which cluster this broker belongs to: set discovery.endpoints to the raft_addr of each first broker (${formatAddress(addresses.address)} alone founds a cluster that others can join), or discovery.type to etcd`)
+    throw new DiscoveryError(
+      `raft_addr is set, but nothing says which cluster this broker belongs to: set discovery.endpoints to the raft_addr of each first broker (${
+        formatAddress(addresses.address)
+      } alone founds a cluster that others can join), or discovery.type to etcd`
+    )
   }
   const joined = config.discoveryType === 'etcd'
     ? await byEtcd(options, newcomer(options, directoryId, addresses))
@@ -92,14 +126,24 @@ async function reserve (calls: PeerCalls, bind: HostPort, meanwhile: Discovered)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     const where = formatAddress(bind)
-    if (code === 'EADDRINUSE') throw new DiscoveryError(`another program listens on raft_addr ${where}: stop it, or choose another raft_addr`)
-    if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') throw new DiscoveryError(`raft_addr ${where} is no address of this machine: choose one that is, and tell others another one with advertised_raft_addr`)
+    if (code === 'EADDRINUSE') {
+      throw new DiscoveryError(`another program listens on raft_addr ${where}: stop it, or choose another raft_addr`)
+    }
+    if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') {
+      throw new DiscoveryError(
+        `raft_addr ${where} is no address of this machine: choose one that is, and tell others another one with advertised_raft_addr`
+      )
+    }
     throw new DiscoveryError(`raft_addr ${where} cannot be used: ${message}`)
   }
   await listening.close()
 }
 
-function newcomer (options: FindOptions, directoryId: string, { bind, address }: { readonly bind: HostPort, readonly address: HostPort }): Newcomer {
+function newcomer (
+  options: FindOptions,
+  directoryId: string,
+  { bind, address }: { readonly bind: HostPort, readonly address: HostPort }
+): Newcomer {
   const { config, client, features, calls, logger } = options
   return {
     nodeName: config.nodeId,
@@ -145,13 +189,21 @@ async function asBefore (options: FindOptions, known: Joined): Promise<Membershi
   const addresses = raftAddresses(config)
   if (addresses === undefined) {
     if (known.founders.length > 0) {
-      throw new DiscoveryError(`data_dir belongs to member ${known.member} of cluster ${known.clusterId}, which others can join: raft_addr is needed, the address at which they reach this broker`)
+      throw new DiscoveryError(
+        `data_dir belongs to member ${known.member} of cluster ${known.clusterId}, which others can join: raft_addr is needed, the address at which they reach this broker`
+      )
     }
-    return { ...aloneIn(known.clusterId, config.nodeId, directoryId, false), nodeId: known.nodeId, member: known.member }
+    return {
+      ...aloneIn(known.clusterId, config.nodeId, directoryId, false),
+      nodeId: known.nodeId,
+      member: known.member
+    }
   }
   const founder = known.founders.find(founder => founder.directoryId === directoryId)
   if (founder !== undefined && founder.nodeName !== config.nodeId) {
-    throw new DiscoveryError(`data_dir belongs to node_id "${founder.nodeName}" of cluster ${known.clusterId}, and this broker's is "${config.nodeId}": give it its data_dir, or its name`)
+    throw new DiscoveryError(
+      `data_dir belongs to node_id "${founder.nodeName}" of cluster ${known.clusterId}, and this broker's is "${config.nodeId}": give it its data_dir, or its name`
+    )
   }
   if (known.founders.length > 0) {
     await look(options, known)
@@ -175,22 +227,34 @@ async function look (options: FindOptions, known: Joined): Promise<void> {
       const asked = cluster.found(clusterRecordOf(known))
       const inTime = await waiting.unlessStopped(within(timeoutMs, asked))
       const record = inTime ? await asked : undefined
-      if (record === undefined) options.logger.info({}, 'etcd does not answer; starting with the addresses saved in data_dir')
-      else if (record.clusterId !== known.clusterId) throw foreignCluster(known.clusterId, record.clusterId, `etcd (cluster_name ${config.clusterName})`)
+      if (record === undefined) {
+        options.logger.info({}, 'etcd does not answer; starting with the addresses saved in data_dir')
+      } else if (record.clusterId !== known.clusterId) {
+        throw foreignCluster(known.clusterId, record.clusterId, `etcd (cluster_name ${config.clusterName})`)
+      }
     } catch (error) {
       waiting.throwIfStopped()
       if (error instanceof DiscoveryError) throw error
-      options.logger.info({ reason: (error as Error).message }, 'etcd does not answer; starting with the addresses saved in data_dir')
+      options.logger.info(
+        { reason: (error as Error).message },
+        'etcd does not answer; starting with the addresses saved in data_dir'
+      )
     } finally {
       cluster.close()
     }
     return
   }
   const own = formatAddress(raftAddresses(config)!.address)
-  await Promise.all(endpointsOf(config).filter(endpoint => endpoint !== own).map(async endpoint => {
-    const answer = await waiting.unlessStopped(calls.discover(parseAddress(endpoint)!, timeoutMs).then(readDiscovered, () => undefined)).catch(() => undefined)
-    waiting.throwIfStopped()
-    // One that is itself only on its way somewhere is no witness.
-    if (answer?.clusterId !== undefined && answer.member > 0 && answer.clusterId !== known.clusterId) throw foreignCluster(known.clusterId, answer.clusterId, endpoint)
-  }))
+  await Promise.all(
+    endpointsOf(config).filter(endpoint => endpoint !== own).map(async endpoint => {
+      const answer = await waiting.unlessStopped(
+        calls.discover(parseAddress(endpoint)!, timeoutMs).then(readDiscovered, () => undefined)
+      ).catch(() => undefined)
+      waiting.throwIfStopped()
+      // One that is itself only on its way somewhere is no witness.
+      if (answer?.clusterId !== undefined && answer.member > 0 && answer.clusterId !== known.clusterId) {
+        throw foreignCluster(known.clusterId, answer.clusterId, endpoint)
+      }
+    })
+  )
 }

@@ -56,7 +56,9 @@ export class ListedBrokers {
   /** Resolves when the broker has its place; it is the caller's to note it durably. @throws DiscoveryError  the list cannot be right */
   async join (): Promise<Joined> {
     const { calls, bind } = this.#self
-    const answering = await calls.answer(bind, () => this.#answer(), clusterId => { this.#soughtBy = clusterId })
+    const answering = await calls.answer(bind, () => this.#answer(), clusterId => {
+      this.#soughtBy = clusterId
+    })
     try {
       return await this.#find()
     } finally {
@@ -80,7 +82,16 @@ export class ListedBrokers {
   #answer (): Discovered {
     const { nodeName, directoryId, address, endpoints } = this.#self
     if (this.#found === undefined) this.#freshAnswers++
-    return { nodeName, directoryId, ...address, endpoints, clusterId: this.#found?.clusterId, member: 0, nodeId: 0, founders: [] }
+    return {
+      nodeName,
+      directoryId,
+      ...address,
+      endpoints,
+      clusterId: this.#found?.clusterId,
+      member: 0,
+      nodeId: 0,
+      founders: []
+    }
   }
 
   async #askAll (): Promise<Map<string, Heard>> {
@@ -121,14 +132,20 @@ export class ListedBrokers {
     if (foreign !== undefined) {
       const conflict = `${where(members[0]!)} belongs to ${clusterId}, ${where(foreign)} to ${foreign.clusterId}`
       // The first time one of them may have been lost since it answered. If both say so again, there was a moment with both.
-      if (conflict === this.#conflict) throw new DiscoveryError(`discovery.endpoints names brokers of two clusters: ${conflict}`)
+      if (conflict === this.#conflict) {
+        throw new DiscoveryError(`discovery.endpoints names brokers of two clusters: ${conflict}`)
+      }
       this.#conflict = conflict
       return `one word on the cluster: ${conflict}`
     }
     this.#conflict = undefined
     const founder = founders.find(founder => founder.directoryId === directoryId)
     if (founder !== undefined) {
-      if (founder.nodeName !== nodeName) throw new DiscoveryError(`cluster ${clusterId} was founded with this data_dir as node_id "${founder.nodeName}": start it with that`)
+      if (founder.nodeName !== nodeName) {
+        throw new DiscoveryError(
+          `cluster ${clusterId} was founded with this data_dir as node_id "${founder.nodeName}": start it with that`
+        )
+      }
       const { nodeId, member } = founder
       return { clusterId: clusterId!, nodeId, member, founders, peers: [] }
     }
@@ -147,7 +164,10 @@ export class ListedBrokers {
     if (JSON.stringify(again) !== JSON.stringify(brokers)) return 'brokers that were started anew'
     if (this.#others.length === 0) await this.#expectMembers()
     const founded = foundedBy(brokers)
-    this.#self.logger.info({ cluster: founded.clusterId, brokers: this.#self.endpoints }, 'all brokers of discovery.endpoints are up; created the cluster')
+    this.#self.logger.info(
+      { cluster: founded.clusterId, brokers: this.#self.endpoints },
+      'all brokers of discovery.endpoints are up; created the cluster'
+    )
     return { ...founded, nodeId: 1 as NodeId, member: 1 as MemberId, peers: [] }
   }
 
@@ -159,7 +179,9 @@ export class ListedBrokers {
   async #expectMembers (): Promise<void> {
     await this.#self.waiting.pause('members of an earlier cluster, should there be one', soughtMsMax)
     if (this.#soughtBy === undefined) return
-    throw new DiscoveryError(`members of cluster ${this.#soughtBy} look for this broker at ${this.#endpoint}, but its data_dir is empty: name one of them in discovery.endpoints, and it joins them again; to found another cluster, give it another raft_addr`)
+    throw new DiscoveryError(
+      `members of cluster ${this.#soughtBy} look for this broker at ${this.#endpoint}, but its data_dir is empty: name one of them in discovery.endpoints, and it joins them again; to found another cluster, give it another raft_addr`
+    )
   }
 
   /**
@@ -179,21 +201,37 @@ export class ListedBrokers {
         continue
       }
       if (one.directoryId === directoryId) {
-        throw new DiscoveryError(`discovery.endpoints names this broker as ${endpoint}, but its address for others is ${this.#endpoint}: write both alike, or set advertised_raft_addr to ${endpoint}`)
+        throw new DiscoveryError(
+          `discovery.endpoints names this broker as ${endpoint}, but its address for others is ${this.#endpoint}: write both alike, or set advertised_raft_addr to ${endpoint}`
+        )
       }
-      if (one.nodeName === nodeName) throw new DiscoveryError(`the broker at ${endpoint} has the same node_id "${nodeName}" as this one: give each its own`)
-      if (one.clusterId !== undefined) silent.set('on its way into a cluster', [...silent.get('on its way into a cluster') ?? [], endpoint])
-      else if (isListed && one.endpoints.join() !== endpoints.join()) {
-        throw new DiscoveryError(`the broker at ${endpoint} has another list of first brokers: discovery.endpoints is ${endpoints.join(',')} here and ${one.endpoints.join(',') || 'empty'} there`)
+      if (one.nodeName === nodeName) {
+        throw new DiscoveryError(
+          `the broker at ${endpoint} has the same node_id "${nodeName}" as this one: give each its own`
+        )
+      }
+      if (one.clusterId !== undefined) {
+        silent.set('on its way into a cluster', [...silent.get('on its way into a cluster') ?? [], endpoint])
+      } else if (isListed && one.endpoints.join() !== endpoints.join()) {
+        throw new DiscoveryError(
+          `the broker at ${endpoint} has another list of first brokers: discovery.endpoints is ${
+            endpoints.join(',')
+          } here and ${one.endpoints.join(',') || 'empty'} there`
+        )
       } else brokers.push({ endpoint, nodeName: one.nodeName, directoryId: one.directoryId })
     }
     if (silent.size > 0) return [...silent].map(([reason, from]) => `${from.join(', ')}: ${reason}`).join('; ')
     const mixedUp = mixUp(brokers)
     if (mixedUp !== undefined) throw new DiscoveryError(mixedUp)
-    if (!isListed) return `${endpoints.join(', ')} to found the cluster: this broker, ${this.#endpoint}, is none of them and joins it later`
+    if (!isListed) {
+      return `${
+        endpoints.join(', ')
+      } to found the cluster: this broker, ${this.#endpoint}, is none of them and joins it later`
+    }
     return brokers.sort((a, b) => a.endpoint < b.endpoint ? -1 : 1)
   }
 }
 
-const isMember = (heard: Heard): heard is Discovered => typeof heard !== 'string' && heard.clusterId !== undefined && heard.member > 0
+const isMember = (heard: Heard): heard is Discovered =>
+  typeof heard !== 'string' && heard.clusterId !== undefined && heard.member > 0
 const where = (address: HostPort): string => formatAddress(address)

@@ -34,13 +34,22 @@ export class DiscoveryError extends Error {
 
 /** Another cluster was found where the broker's own should be. Never a reason to change sides: the data here belongs to the other. */
 export function foreignCluster (ours: string, theirs: string, where: string): DiscoveryError {
-  return new DiscoveryError(`data_dir belongs to cluster ${ours}, but ${where} belongs to cluster ${theirs}: give the broker the data_dir or the discovery.endpoints of one cluster`)
+  return new DiscoveryError(
+    `data_dir belongs to cluster ${ours}, but ${where} belongs to cluster ${theirs}: give the broker the data_dir or the discovery.endpoints of one cluster`
+  )
 }
 
 /** The place of a broker that no other one can join: node 1, member 1, and the only voter. */
 export function aloneIn (clusterId: string, nodeName: string, directoryId: string, fresh: boolean): Membership {
   const founder: Founder = { member: 1 as MemberId, nodeId: 1 as NodeId, nodeName, directoryId, host: '', port: 0 }
-  return { clusterId, nodeId: founder.nodeId, member: founder.member, metadataInitialVoters: [founder], peers: [], fresh }
+  return {
+    clusterId,
+    nodeId: founder.nodeId,
+    member: founder.member,
+    metadataInitialVoters: [founder],
+    peers: [],
+    fresh
+  }
 }
 
 /** The only founder of a cluster that others can join. */
@@ -50,7 +59,14 @@ export function founderOf (nodeName: string, directoryId: string, { host, port }
 
 export function membershipOf (joined: Joined, fresh: boolean): Membership {
   const { clusterId, nodeId, member, founders, peers } = joined
-  return { clusterId, nodeId, member, metadataInitialVoters: founders, peers: others([...founders, ...peers], nodeId), fresh }
+  return {
+    clusterId,
+    nodeId,
+    member,
+    metadataInitialVoters: founders,
+    peers: others([...founders, ...peers], nodeId),
+    fresh
+  }
 }
 
 /** What the folder says; undefined: it belongs to no cluster yet. */
@@ -60,15 +76,34 @@ export function joinedOf ({ clusterId, nodeNumber, member, founders, peers }: Di
 }
 
 /** What etcd is told of a cluster: its first founder stands for it. */
-export function clusterRecordOf ({ clusterId, founders }: Pick<Joined, 'clusterId' | 'founders'>): HostPort & Pick<Founder, 'nodeName' | 'directoryId'> & Pick<Joined, 'clusterId'> {
+export function clusterRecordOf (
+  { clusterId, founders }: Pick<Joined, 'clusterId' | 'founders'>
+): HostPort & Pick<Founder, 'nodeName' | 'directoryId'> & Pick<Joined, 'clusterId'> {
   const { nodeName, directoryId, host, port } = founders[0]!
   return { clusterId, nodeName, directoryId, host, port }
 }
 
 /** What a broker that belongs to a cluster answers to `discover`, from its start to its end. */
-export function discoveredOf (joined: Joined, { nodeName, directoryId, address }: { readonly nodeName: string, readonly directoryId: string, readonly address: HostPort }): Discovered {
+export function discoveredOf (
+  joined: Joined,
+  { nodeName, directoryId, address }: {
+    readonly nodeName: string
+    readonly directoryId: string
+    readonly address: HostPort
+  }
+): Discovered {
   const { clusterId, nodeId, member, founders } = joined
-  return { nodeName, directoryId, host: address.host, port: address.port, endpoints: [], clusterId, nodeId, member, founders }
+  return {
+    nodeName,
+    directoryId,
+    host: address.host,
+    port: address.port,
+    endpoints: [],
+    clusterId,
+    nodeId,
+    member,
+    founders
+  }
 }
 
 /** Each member of other nodes once, in order; of two addresses of one, the later in `peers` is the newer. An earlier folder of this node is gone. */
@@ -98,8 +133,13 @@ export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'cl
   const hash = createHash('sha256').update(inOrder.map(({ directoryId }) => directoryId).sort().join(' '))
   return {
     clusterId: hash.digest('hex').slice(0, 32),
-    founders: inOrder.map(({ endpoint, nodeName, directoryId }, index) =>
-      ({ member: index + 1 as MemberId, nodeId: index + 1 as NodeId, nodeName, directoryId, ...parseAddress(endpoint)! }))
+    founders: inOrder.map(({ endpoint, nodeName, directoryId }, index) => ({
+      member: index + 1 as MemberId,
+      nodeId: index + 1 as NodeId,
+      nodeName,
+      directoryId,
+      ...parseAddress(endpoint)!
+    }))
   }
 }
 
@@ -107,8 +147,12 @@ export function foundedBy (brokers: readonly FoundingBroker[]): Pick<Joined, 'cl
 export function mixUp (brokers: readonly FoundingBroker[]): string | undefined {
   for (const [index, one] of brokers.entries()) {
     for (const other of brokers.slice(index + 1)) {
-      if (one.directoryId === other.directoryId) return `discovery.endpoints names one broker twice, as ${one.endpoint} and as ${other.endpoint}`
-      if (one.nodeName === other.nodeName) return `the brokers at ${one.endpoint} and ${other.endpoint} have the same node_id "${one.nodeName}": give each its own`
+      if (one.directoryId === other.directoryId) {
+        return `discovery.endpoints names one broker twice, as ${one.endpoint} and as ${other.endpoint}`
+      }
+      if (one.nodeName === other.nodeName) {
+        return `the brokers at ${one.endpoint} and ${other.endpoint} have the same node_id "${one.nodeName}": give each its own`
+      }
     }
   }
   return undefined

@@ -25,7 +25,9 @@ export interface Newcomer {
 }
 
 /** Where the broker listens for others, and where they find it; undefined: it has no `raft_addr`. */
-export function raftAddresses ({ raftAddr, advertisedRaftAddr }: Pick<BrokerConfig, 'raftAddr' | 'advertisedRaftAddr'>): { readonly bind: HostPort, readonly address: HostPort } | undefined {
+export function raftAddresses (
+  { raftAddr, advertisedRaftAddr }: Pick<BrokerConfig, 'raftAddr' | 'advertisedRaftAddr'>
+): { readonly bind: HostPort, readonly address: HostPort } | undefined {
   const bind = parseAddress(raftAddr)
   if (bind === undefined) return undefined
   const here = isWildcard(bind.host) ? { host: hostname().toLowerCase(), port: bind.port } : bind
@@ -43,7 +45,11 @@ export function endpointsOf ({ discoveryEndpoints }: Pick<BrokerConfig, 'discove
  * @returns in words why nobody could yet
  * @throws DiscoveryError  it was refused for good
  */
-export async function askToJoin (newcomer: Newcomer, clusterId: string, members: readonly Discovered[]): Promise<Joined | string> {
+export async function askToJoin (
+  newcomer: Newcomer,
+  clusterId: string,
+  members: readonly Discovered[]
+): Promise<Joined | string> {
   const { calls, request, timeoutMs, waiting } = newcomer
   const reasons: string[] = []
   for (const asked of members) {
@@ -57,8 +63,9 @@ export async function askToJoin (newcomer: Newcomer, clusterId: string, members:
       continue
     }
     if (answer.kind === 'later' || answer.kind === 'taken') reasons.push(`${at}: ${answer.reason}`)
-    else if (answer.kind === 'refused') throw new DiscoveryError(`cluster ${clusterId} does not take this broker in: ${answer.reason}`)
-    // What was heard of that address was of somebody before it: to be looked at anew.
+    else if (answer.kind === 'refused') {
+      throw new DiscoveryError(`cluster ${clusterId} does not take this broker in: ${answer.reason}`)
+    } // What was heard of that address was of somebody before it: to be looked at anew.
     else if (answer.clusterId !== clusterId) reasons.push(`${at}: belongs to cluster ${answer.clusterId}`)
     else {
       const { nodeId, member, peers } = answer

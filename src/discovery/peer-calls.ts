@@ -25,35 +25,35 @@ export type JoinRequest = BrokerRegistration
 
 /** What the controller said, through the member that was asked. */
 export type JoinAnswer =
-  | {
+  {
     readonly kind: 'registered'
     readonly clusterId: string
     readonly nodeId: number
     readonly member: number
     readonly peers: readonly PeerAddress[]
-  }
+  } |
   /** It may be otherwise in a while: there is no leader. */
-  | { readonly kind: 'later', readonly reason: string }
+  { readonly kind: 'later', readonly reason: string } |
   /** So may this: another folder of this node has the place, and is not given up yet. */
-  | { readonly kind: 'taken', readonly reason: string }
+  { readonly kind: 'taken', readonly reason: string } |
   /** Asking again would not help. */
-  | { readonly kind: 'refused', readonly reason: string }
+  { readonly kind: 'refused', readonly reason: string }
 
 export interface PeerCalls {
   /** @throws when there was no answer within the time; the message says why */
-  discover (to: HostPort, timeoutMs: number): Promise<unknown>
+  discover(to: HostPort, timeoutMs: number): Promise<unknown>
   /** As {@link discover}. */
-  join (to: HostPort, request: JoinRequest, timeoutMs: number): Promise<unknown>
+  join(to: HostPort, request: JoinRequest, timeoutMs: number): Promise<unknown>
   /**
    * Listens on `raft_addr` for `discover` alone, before the reactor threads take the port over. `sought` hears of members that
    * try to reach one of theirs there, and of which cluster they are.
    *
    * @throws the system's error when the port cannot be bound
    */
-  answer (at: HostPort, discovered: () => Discovered, sought?: (clusterId: string) => void): Promise<Answering>
+  answer(at: HostPort, discovered: () => Discovered, sought?: (clusterId: string) => void): Promise<Answering>
 }
 
 export interface Answering {
   /** Resolves when the port is free again. */
-  close (): Promise<void>
+  close(): Promise<void>
 }

@@ -28,18 +28,27 @@ export interface CameBack {
 /** Asks all at once, as each of them learns by that where this broker is. Never throws: who cannot be asked says nothing. */
 export async function comeBack (options: ComeBackOptions, peers: readonly PeerAddress[]): Promise<CameBack> {
   const { membership: { clusterId, member } } = options
-  const answers = await Promise.all((await addressesToAsk(options, peers)).map(async address => await ask(options, address)))
+  const answers = await Promise.all(
+    (await addressesToAsk(options, peers)).map(async address => await ask(options, address))
+  )
   for (const answer of answers) {
-    if (answer?.kind === 'registered' && answer.clusterId === clusterId && answer.member === member) return { peers: answer.peers, refusal: undefined }
+    if (answer?.kind === 'registered' && answer.clusterId === clusterId && answer.member === member) {
+      return { peers: answer.peers, refusal: undefined }
+    }
   }
   const no = answers.find(answer => answer?.kind === 'taken' || answer?.kind === 'refused')
   return { peers: [], refusal: no !== undefined && 'reason' in no ? no.reason : undefined }
 }
 
-async function ask ({ calls, request, config, membership }: ComeBackOptions, address: HostPort): Promise<JoinAnswer | undefined> {
+async function ask (
+  { calls, request, config, membership }: ComeBackOptions,
+  address: HostPort
+): Promise<JoinAnswer | undefined> {
   try {
     // The address may be another cluster's by now, which would take this broker in, or refuse it by its name.
-    if (readDiscovered(await calls.discover(address, config.discoveryTimeoutMs)).clusterId !== membership.clusterId) return undefined
+    if (readDiscovered(await calls.discover(address, config.discoveryTimeoutMs)).clusterId !== membership.clusterId) {
+      return undefined
+    }
     return readJoinAnswer(await calls.join(address, request, config.discoveryTimeoutMs))
   } catch {
     return undefined
@@ -51,14 +60,19 @@ async function addressesToAsk (options: ComeBackOptions, peers: readonly PeerAdd
   const more = config.discoveryType === 'etcd'
     ? await inEtcd(options).catch(() => [])
     : endpointsOf(config).map(endpoint => parseAddress(endpoint)!)
-  const byAddress = new Map([...more, ...peers].map(({ host, port }) => [formatAddress({ host, port }), { host, port }]))
+  const byAddress = new Map(
+    [...more, ...peers].map(({ host, port }) => [formatAddress({ host, port }), { host, port }])
+  )
   byAddress.delete(formatAddress({ host: request.raftHost, port: request.raftPort }))
   return [...byAddress.values()]
 }
 
 async function inEtcd ({ config, membership }: ComeBackOptions): Promise<HostPort[]> {
   const [{ EtcdCluster }, { EtcdClient }] = await Promise.all([import('./etcd-cluster.ts'), import('./etcd-client.ts')])
-  const cluster = new EtcdCluster(new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs), config.clusterName)
+  const cluster = new EtcdCluster(
+    new EtcdClient(config.discoveryEndpoints, config.discoveryTimeoutMs),
+    config.clusterName
+  )
   try {
     return (await cluster.brokers()).filter(({ clusterId }) => clusterId === membership.clusterId)
   } finally {

@@ -35,7 +35,10 @@ export class Waiting {
   #said = ''
   #saidAt = 0
 
-  constructor ({ logger, chance, signal, sleep = (ms, signal) => sleepFor(ms, undefined, { signal }), clock = systemClock }: WaitingOptions) {
+  constructor (
+    { logger, chance, signal, sleep = (ms, signal) => sleepFor(ms, undefined, { signal }), clock = systemClock }:
+      WaitingOptions
+  ) {
     this.#logger = logger
     this.#chance = chance
     this.#signal = signal
@@ -68,7 +71,9 @@ export class Waiting {
   async unlessStopped<T> (work: Promise<T>): Promise<T> {
     const signal = this.#signal
     let stop!: () => void
-    const stopped = new Promise<never>((_resolve, reject) => { stop = () => reject(signal.reason) })
+    const stopped = new Promise<never>((_resolve, reject) => {
+      stop = () => reject(signal.reason)
+    })
     signal.addEventListener('abort', stop, { once: true })
     if (signal.aborted) stop()
     try {
@@ -85,7 +90,10 @@ export class Waiting {
 /** Waits for the work's end, however it ends, at most so long; returns whether it has ended. */
 export async function within (ms: number, work: Promise<unknown>): Promise<boolean> {
   const ended = new AbortController()
-  const inTime = await Promise.race([work.then(() => true, () => true), sleepFor(ms, false, { signal: ended.signal }).catch(() => false)])
+  const inTime = await Promise.race([
+    work.then(() => true, () => true),
+    sleepFor(ms, false, { signal: ended.signal }).catch(() => false)
+  ])
   ended.abort()
   return inTime
 }

@@ -81,12 +81,18 @@ export async function writeChecked (disk: Disk, path: string, version: number, c
 }
 
 /** Returns a checked file's content; undefined if it is missing, damaged, or of a format younger than `versionMax`. */
-export async function readChecked (disk: Disk, path: string, versionMax: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
+export async function readChecked (
+  disk: Disk,
+  path: string,
+  versionMax: number
+): Promise<Uint8Array<ArrayBuffer> | undefined> {
   const bytes = await readWhole(disk, path)
   if (bytes === undefined || bytes.length < headerBytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const length = view.getUint32(8)
-  if (view.getUint32(0) !== magic || view.getUint32(4) > versionMax || bytes.length < headerBytes + length) return undefined
+  if (view.getUint32(0) !== magic || view.getUint32(4) > versionMax || bytes.length < headerBytes + length) {
+    return undefined
+  }
   const content = bytes.subarray(headerBytes, headerBytes + length)
   return crc32c(content) === view.getUint32(12) ? content : undefined
 }

@@ -80,7 +80,11 @@ export class DataDirectory {
   readonly sameBoot: boolean
 
   private constructor (
-    options: DataDirectoryOptions, { name, lock }: LockedFolder, identity: DirectoryIdentity, bootId: string | undefined, lastBootId: string | undefined
+    options: DataDirectoryOptions,
+    { name, lock }: LockedFolder,
+    identity: DirectoryIdentity,
+    bootId: string | undefined,
+    lastBootId: string | undefined
   ) {
     this.path = options.path
     this.#disk = options.disk
@@ -109,8 +113,9 @@ export class DataDirectory {
       const content = await readChecked(disk, identityPath, clusterFormatVersion)
       let identity: DirectoryIdentity
       if (content !== undefined) identity = identityOf(decode<StoredIdentity>(content))
-      else if (await disk.stat(identityPath) !== undefined) throw new Error(`${identityPath} is damaged: restore it, or start with an empty data_dir`)
-      else {
+      else if (await disk.stat(identityPath) !== undefined) {
+        throw new Error(`${identityPath} is damaged: restore it, or start with an empty data_dir`)
+      } else {
         identity = identityOf({ directoryId: uuidHex(chance) })
         await writeChecked(disk, identityPath, formatVersion, encode(identity))
         await disk.syncFolder(path)
@@ -118,10 +123,18 @@ export class DataDirectory {
       const text = new TextDecoder()
       const running = await readChecked(disk, join(meta, 'running'), formatVersion)
       const bootId = options.bootId ?? (options.lock ? await readBootId(disk) : undefined)
-      const directory = new DataDirectory(options, locked, identity, bootId, running === undefined ? undefined : text.decode(running))
+      const directory = new DataDirectory(
+        options,
+        locked,
+        identity,
+        bootId,
+        running === undefined ? undefined : text.decode(running)
+      )
       // After an unclean stop of the machine the mark of that boot stays: this process may be killed before its replicas have caught up, and
       // the next one must doubt them as well.
-      if (directory.cleanStop || directory.sameBoot) await writeChecked(disk, join(meta, 'running'), formatVersion, new TextEncoder().encode(bootId ?? ''))
+      if (directory.cleanStop || directory.sameBoot) {
+        await writeChecked(disk, join(meta, 'running'), formatVersion, new TextEncoder().encode(bootId ?? ''))
+      }
       return directory
     } catch (error) {
       await locked.lock?.release()
@@ -138,15 +151,27 @@ export class DataDirectory {
   }
 
   /** Notes durably which cluster and node the folder belongs to. That is for good: a folder never changes its member. */
-  async identify (clusterId: string, nodeNumber: number, place: ClusterPlace = { member: nodeNumber, founders: [], peers: [] }): Promise<void> {
+  async identify (
+    clusterId: string,
+    nodeNumber: number,
+    place: ClusterPlace = { member: nodeNumber, founders: [], peers: [] }
+  ): Promise<void> {
     const { clusterId: before, member } = this.#identity
-    assert(before === undefined || (before === clusterId && member === place.member), 'a data folder belongs to one member of one cluster')
+    assert(
+      before === undefined || (before === clusterId && member === place.member),
+      'a data folder belongs to one member of one cluster'
+    )
     await this.#write({ clusterId, nodeNumber, ...place })
   }
 
   /** Notes where other members are, for the next start. A list that is the same costs nothing. */
   async rememberPeers (peers: readonly PeerAddress[]): Promise<void> {
-    const sorted = peers.toSorted((a, b) => a.member - b.member).map(({ member, nodeId, host, port }) => ({ member, nodeId, host, port }))
+    const sorted = peers.toSorted((a, b) => a.member - b.member).map(({ member, nodeId, host, port }) => ({
+      member,
+      nodeId,
+      host,
+      port
+    }))
     await this.#write({ peers: sorted })
   }
 
@@ -177,7 +202,9 @@ export class DataDirectory {
 
   /** Returns whether the folder that was opened is still at its path, with its content. It may be removed, or hidden by a mount. */
   async isThere (): Promise<boolean> {
-    const [folder, ...parts] = await Promise.all([this.path, join(this.metaFolder, 'identity'), join(this.path, 'topics')].map(path => this.#disk.stat(path)))
+    const [folder, ...parts] = await Promise.all(
+      [this.path, join(this.metaFolder, 'identity'), join(this.path, 'topics')].map(path => this.#disk.stat(path))
+    )
     return folder !== undefined && nameOf(folder) === this.#name && !parts.includes(undefined)
   }
 
@@ -243,9 +270,13 @@ const unusable: Readonly<Record<string, string>> = {
 }
 
 /** As it lies on the disk: an older program, and a folder that belongs to no cluster yet, wrote less. */
-type StoredIdentity = { readonly [Name in keyof DirectoryIdentity]?: DirectoryIdentity[Name] } & Pick<DirectoryIdentity, 'directoryId'>
+type StoredIdentity =
+  { readonly [Name in keyof DirectoryIdentity]?: DirectoryIdentity[Name] } &
+  Pick<DirectoryIdentity, 'directoryId'>
 
-function identityOf ({ directoryId, clusterId, nodeNumber, member = nodeNumber, founders = [], peers = [] }: StoredIdentity): DirectoryIdentity {
+function identityOf (
+  { directoryId, clusterId, nodeNumber, member = nodeNumber, founders = [], peers = [] }: StoredIdentity
+): DirectoryIdentity {
   return { directoryId, clusterId, nodeNumber, member, founders, peers }
 }
 

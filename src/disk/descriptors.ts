@@ -41,7 +41,9 @@ export class Descriptors {
 
   /** Returns why this descriptor must not be used, or undefined if it may. */
   shortageAt (descriptor: number, kept = this.kept): string | undefined {
-    return descriptor < this.max - kept ? undefined : `nearly all of the ${this.max} files and connections that the broker may open are in use; raise the limit (ulimit -n, LimitNOFILE)`
+    return descriptor < this.max - kept
+      ? undefined
+      : `nearly all of the ${this.max} files and connections that the broker may open are in use; raise the limit (ulimit -n, LimitNOFILE)`
   }
 
   /** Returns why this many more partitions cannot be opened, or undefined if they can. */

@@ -28,44 +28,44 @@ export interface FileStat {
 export interface DiskFile {
   readonly path: string
   /** Writes all parts to the page cache, on this thread. @throws on any failure; some bytes may have been written */
-  writeNow (parts: readonly Uint8Array[], position: number): void
+  writeNow(parts: readonly Uint8Array[], position: number): void
   /**
    * Writes all parts; with `sync` they are on the disk when it completes. One write of a file at a time. The parts' bytes
    * must not change until then; the array itself may. After an error some bytes may have been written.
    */
-  write (parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void
+  write(parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void
   /** Reads up to `into.length` bytes; fewer only at the end of the file. `into` must not be used until it completes. */
-  read (into: Uint8Array, position: number, done: DiskDone): void
+  read(into: Uint8Array, position: number, done: DiskDone): void
   /** As `read`, on this thread: for bytes known to be in the page cache, and small. @throws on failure */
-  readNow (into: Uint8Array, position: number): number
+  readNow(into: Uint8Array, position: number): number
   /** Puts everything written so far onto the disk. After an error nothing is known of what was not synced before. */
-  sync (done: DiskDone): void
-  stat (): Promise<FileStat>
+  sync(done: DiskDone): void
+  stat(): Promise<FileStat>
   /** Cuts or extends (by zeros) to `size`, not synced. */
-  truncate (size: number): Promise<void>
+  truncate(size: number): Promise<void>
   /** Waits for what is under way, then gives the file back. Call it once, also if it fails. */
-  close (): Promise<void>
+  close(): Promise<void>
 }
 
 export interface Disk {
   /** 'write' creates the file if it is missing and allows reads too. @throws ENOENT for 'read' of a missing file */
-  open (path: string, mode: 'read' | 'write'): Promise<DiskFile>
+  open(path: string, mode: 'read' | 'write'): Promise<DiskFile>
   /** Makes the folder and any missing parents. Only the parents are synced. */
-  makeFolder (path: string): Promise<void>
+  makeFolder(path: string): Promise<void>
   /** Makes creations, renames and removals in this folder durable. */
-  syncFolder (path: string): Promise<void>
+  syncFolder(path: string): Promise<void>
   /** Names in the folder, sorted; none if it is missing. */
-  list (path: string): Promise<string[]>
+  list(path: string): Promise<string[]>
   /** undefined: there is no such file. */
-  stat (path: string): Promise<FileStat | undefined>
+  stat(path: string): Promise<FileStat | undefined>
   /** Of a file, or of a folder with all in it: in one step. @throws ENOENT */
-  rename (from: string, to: string): Promise<void>
+  rename(from: string, to: string): Promise<void>
   /** Removes a file; a missing one is no error. */
-  remove (path: string): Promise<void>
+  remove(path: string): Promise<void>
   /** Removes a folder and all in it; a missing one is no error. */
-  removeFolder (path: string): Promise<void>
+  removeFolder(path: string): Promise<void>
   /** Bytes that this process may still write. */
-  freeBytes (path: string): Promise<number>
+  freeBytes(path: string): Promise<number>
 }
 
 export function errorCode (error: unknown): string | undefined {
@@ -173,7 +173,14 @@ class ReadJob implements IoJob {
   }
 
   start (): void {
-    fs.read(this.#file.fd, this.#into, this.#bytes, this.#into.length - this.#bytes, this.#position + this.#bytes, this.#onRead)
+    fs.read(
+      this.#file.fd,
+      this.#into,
+      this.#bytes,
+      this.#into.length - this.#bytes,
+      this.#position + this.#bytes,
+      this.#onRead
+    )
   }
 
   readonly #onRead = (error: NodeJS.ErrnoException | null, bytes: number): void => {
@@ -333,9 +340,15 @@ class RealFile implements DiskFile, IoJob {
   }
 
   async #close (): Promise<void> {
-    if (this.#underWay > 0) await new Promise<void>(resolve => { this.#whenIdle = resolve })
+    if (this.#underWay > 0) {
+      await new Promise<void>(resolve => {
+        this.#whenIdle = resolve
+      })
+    }
     for (const fd of [this.fd, this.#syncFd]) {
-      if (fd >= 0) await underQuota<void>(this.quotas.rest, done => fs.close(fd, error => done(error ?? null, undefined)))
+      if (fd >= 0) {
+        await underQuota<void>(this.quotas.rest, done => fs.close(fd, error => done(error ?? null, undefined)))
+      }
     }
   }
 }
@@ -346,7 +359,11 @@ export class RealDisk implements Disk {
 
   constructor (quotas: DiskQuotas = diskQuotas(4, 1), descriptors = new Descriptors(Infinity)) {
     this.#descriptors = descriptors
-    this.#quotas = { syncs: new IoQuota(quotas.syncsMax), reads: new IoQuota(quotas.readsMax), rest: new IoQuota(quotas.restMax) }
+    this.#quotas = {
+      syncs: new IoQuota(quotas.syncsMax),
+      reads: new IoQuota(quotas.readsMax),
+      rest: new IoQuota(quotas.restMax)
+    }
   }
 
   async open (path: string, mode: 'read' | 'write'): Promise<DiskFile> {
@@ -364,14 +381,18 @@ export class RealDisk implements Disk {
     await this.makeFolder(dirname(path))
     await this.#makeOneFolder(path)
     // A folder without read permission cannot be opened for a sync.
-    await this.syncFolder(dirname(dirname(path))).catch(error => { if (errorCode(error) !== 'EACCES') throw error })
+    await this.syncFolder(dirname(dirname(path))).catch(error => {
+      if (errorCode(error) !== 'EACCES') throw error
+    })
   }
 
   async #makeOneFolder (path: string): Promise<void> {
     try {
       await this.#rest<void>(done => fs.mkdir(path, error => done(error, undefined)))
     } catch (error) {
-      if (errorCode(error) !== 'EEXIST' || !(await this.#rest<fs.Stats>(done => fs.stat(path, done))).isDirectory()) throw error
+      if (errorCode(error) !== 'EEXIST' || !(await this.#rest<fs.Stats>(done => fs.stat(path, done))).isDirectory()) {
+        throw error
+      }
     }
   }
 
@@ -421,7 +442,7 @@ export class RealDisk implements Disk {
 
   /** Waits a while for a free descriptor: when many logs close at once, each soon frees some for the others. */
   async #open (path: string, flags: number): Promise<number> {
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1;; attempt++) {
       try {
         return await this.#rest<number>(done => fs.open(path, flags, 0o644, done))
       } catch (error) {

@@ -15,7 +15,7 @@ const socketPathMax = 100
 const connectTimeoutMs = 1000
 
 export interface FolderLock {
-  release (): Promise<void>
+  release(): Promise<void>
 }
 
 /** Another process holds the folder: the operator's mistake. */
@@ -62,9 +62,15 @@ function closeServer (server: net.Server): Promise<void> {
  * @param unlink    removes a socket file that a dead process left
  * @throws FolderLockedError  another living process has it
  */
-export async function lockFolder (folder: string, identity: string, unlink: (path: string) => Promise<void>): Promise<FolderLock> {
+export async function lockFolder (
+  folder: string,
+  identity: string,
+  unlink: (path: string) => Promise<void>
+): Promise<FolderLock> {
   const servers: net.Server[] = []
-  const release = async (): Promise<void> => { await Promise.all(servers.map(closeServer)) }
+  const release = async (): Promise<void> => {
+    await Promise.all(servers.map(closeServer))
+  }
   const taken = new FolderLockedError(`${folder} is in use by another broker: stop it, or choose another data_dir`)
   if (process.platform === 'linux') {
     const name = createHash('sha256').update(identity).digest('hex').slice(0, 32)

@@ -23,5 +23,7 @@ export async function removeLogFolder (disk: Disk, directory: string): Promise<v
 
 /** Ends the removals that the last process did not. Before any log is opened. */
 export async function endRemovals (disk: Disk, topicsDirectory: string): Promise<void> {
-  for (const name of await disk.list(topicsDirectory)) if (name.endsWith(ending)) await disk.removeFolder(join(topicsDirectory, name))
+  for (const name of await disk.list(topicsDirectory)) {
+    if (name.endsWith(ending)) await disk.removeFolder(join(topicsDirectory, name))
+  }
 }

@@ -3,7 +3,7 @@ import { assert } from '../base/assert.ts'
 
 export interface IoJob {
   /** Starts the operation; whoever completes it calls {@link IoQuota.release}. */
-  start (): void
+  start(): void
 }
 
 export class IoQuota {

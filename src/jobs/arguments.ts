@@ -33,9 +33,15 @@ const bodyBytesMax = 16 * 1024 ** 2
 const uniqueIdBytesMax = 255
 
 export function newJob ({ topic, body, priority, delay, ttr, uniqueId }: JobToPut): NewJob {
-  if (typeof body !== 'string' && !(body instanceof Uint8Array)) throw invalidArgument('body', body, 'text or a Uint8Array; JSON.stringify makes text of an object')
-  const bytes = typeof body === 'string' ? Buffer.from(body) : Buffer.from(body.buffer, body.byteOffset, body.byteLength)
-  if (bytes.length > bodyBytesMax) throw invalidArgument('body', `${bytes.length} bytes`, `at most ${bodyBytesMax} bytes`)
+  if (typeof body !== 'string' && !(body instanceof Uint8Array)) {
+    throw invalidArgument('body', body, 'text or a Uint8Array; JSON.stringify makes text of an object')
+  }
+  const bytes = typeof body === 'string'
+    ? Buffer.from(body)
+    : Buffer.from(body.buffer, body.byteOffset, body.byteLength)
+  if (bytes.length > bodyBytesMax) {
+    throw invalidArgument('body', `${bytes.length} bytes`, `at most ${bodyBytesMax} bytes`)
+  }
   if (typeof ttr === 'number' && ttr >= 1 && ttr < 1000) {
     warnOnce(`ttr: ${ttr} means milliseconds; write '${ttr}s' for seconds, or '${ttr}ms' if that is meant`, 'bare ttr')
   }
@@ -55,25 +61,35 @@ export function checkedTopic (topic: unknown): string {
 }
 
 function checkedUniqueId (id: unknown): string | undefined {
-  if (id === undefined || (typeof id === 'string' && id !== '' && id.isWellFormed() && Buffer.byteLength(id) <= uniqueIdBytesMax)) return id
+  if (
+    id === undefined ||
+    (typeof id === 'string' && id !== '' && id.isWellFormed() && Buffer.byteLength(id) <= uniqueIdBytesMax)
+  ) return id
   throw invalidArgument('uniqueId', id, `a text of 1 to ${uniqueIdBytesMax} bytes`)
 }
 
 export function checkedTopics (topics: unknown): readonly string[] {
   const list = typeof topics === 'string' ? [topics] : topics
-  if (!Array.isArray(list) || list.length === 0 || list.length > 1000) throw invalidArgument('topics', topics, 'a topic, or a list of 1 to 1000 of them')
+  if (!Array.isArray(list) || list.length === 0 || list.length > 1000) {
+    throw invalidArgument('topics', topics, 'a topic, or a list of 1 to 1000 of them')
+  }
   return [...new Set(list.map(checkedTopic))].sort()
 }
 
 export function checkedPriority (priority: unknown): number | undefined {
-  if (priority === undefined || (Number.isInteger(priority) && (priority as number) >= 0 && (priority as number) <= priorityMax)) return priority as number | undefined
+  if (
+    priority === undefined ||
+    (Number.isInteger(priority) && (priority as number) >= 0 && (priority as number) <= priorityMax)
+  ) return priority as number | undefined
   throw invalidArgument('priority', priority, `whole numbers from 0 to ${priorityMax}`)
 }
 
 export function checkedDuration (name: string, duration: Duration | undefined, msMin: number): number | undefined {
   if (duration === undefined) return undefined
   const ms = durationMs(duration)
-  if (ms === undefined || ms < msMin || ms > durationMsMax) throw invalidArgument(name, duration, `${allowedDuration}, from ${msMin} ms to 3650d`)
+  if (ms === undefined || ms < msMin || ms > durationMsMax) {
+    throw invalidArgument(name, duration, `${allowedDuration}, from ${msMin} ms to 3650d`)
+  }
   return ms
 }
 
@@ -94,7 +110,9 @@ export function checkedBytes (bytesMax: unknown): number {
 
 /** A misspelt option would have no effect. */
 export function checkOptions (options: object | undefined, names: readonly string[]): void {
-  if (options !== undefined && (typeof options !== 'object' || options === null)) throw invalidArgument('options', options, `an object with ${names.join(', ')}`)
+  if (options !== undefined && (typeof options !== 'object' || options === null)) {
+    throw invalidArgument('options', options, `an object with ${names.join(', ')}`)
+  }
   const problem = optionsProblem(options, names)
   if (problem !== undefined) throw problem
 }

@@ -57,7 +57,10 @@ export class BrokerStorage implements JobStorage {
   async open (): Promise<void> {
     const closes = this.#closes
     // Loaded late, as programs with other storages need none of it.
-    const [{ Cluster }, { JobClient }] = await Promise.all([import('../client/cluster/cluster.ts'), import('../client/jobs/job-client.ts')])
+    const [{ Cluster }, { JobClient }] = await Promise.all([
+      import('../client/cluster/cluster.ts'),
+      import('../client/jobs/job-client.ts')
+    ])
     await this.#closing
     if (this.#closes !== closes) throw new ClosedError()
     this.#cluster?.close()
@@ -93,7 +96,10 @@ export class BrokerStorage implements JobStorage {
     const ids: number[] = []
     for (let start = 0; start < toPut.length;) {
       let end = start + 1
-      for (let bytes = toPut[start]!.body.length; end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;) end++
+      for (
+        let bytes = toPut[start]!.body.length;
+        end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;
+      ) end++
       const put = toPut.slice(start, end)
       ids.push(...(await this.#ask(async client => await client.put(put), { full: fullErrors })).map(({ id }) => id))
       start = end
@@ -133,7 +139,9 @@ export class BrokerStorage implements JobStorage {
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
     const tubes = await this.#ask(async client => await client.tubes(topic === undefined ? undefined : tubeOf(topic)))
-    const counts = tubes.map(({ name, delayed, ready, reserved, buried }) => [name, { delayed, ready, reserved, buried }] as const)
+    const counts = tubes.map(({ name, delayed, ready, reserved, buried }) =>
+      [name, { delayed, ready, reserved, buried }] as const
+    )
     // Others are there because somebody waits for them.
     return new Map(counts.filter(([, counts]) => Object.values(counts).some(count => count > 0)))
   }
@@ -153,8 +161,12 @@ export class BrokerStorage implements JobStorage {
     this.#finishing = []
     this.#client(async client => await client.finish(finishing.map(({ job }) => job))).then(
       // An earlier call had done it: for the caller of this one the reservation was over.
-      done => { for (const [index, { isDone, isRepeated }] of done.entries()) finishing[index]!.resolve(isDone && !isRepeated) },
-      error => { for (const { reject } of finishing) reject(error) }
+      done => {
+        for (const [index, { isDone, isRepeated }] of done.entries()) finishing[index]!.resolve(isDone && !isRepeated)
+      },
+      error => {
+        for (const { reject } of finishing) reject(error)
+      }
     )
   }
 
@@ -190,7 +202,13 @@ function numberOf (token: string): number {
 }
 
 const stored = ({ id, tube, body, priority, ttrMs, attempts, crashes }: ClaimedJob): StoredJob => ({
-  id, topic: tube, body: Buffer.from(body.buffer, body.byteOffset, body.length), priority, ttrMs, attempts, crashes
+  id,
+  topic: tube,
+  body: Buffer.from(body.buffer, body.byteOffset, body.length),
+  priority,
+  ttrMs,
+  attempts,
+  crashes
 })
 
 const seen = (job: JobSeen): SeenJob => ({ ...stored(job), state: job.state, remainingMs: job.remainingMs })
@@ -202,6 +220,11 @@ const ownErrors: ReadonlySet<string> = new Set(['INVALID_ARGUMENT', 'TOO_MANY_WA
 function failure (error: unknown, full?: ReadonlySet<string>): unknown {
   if (!(error instanceof RingMQError) || ownErrors.has(error.code)) return error
   const { code, message, canRetry } = error
-  if (full?.has(code) === true) return new RingMQError('QUEUE_FULL', `the brokers take no more jobs: ${message}`, { canRetry: true, cause: error })
-  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}`, { canRetry, cause: error })
+  if (full?.has(code) === true) {
+    return new RingMQError('QUEUE_FULL', `the brokers take no more jobs: ${message}`, { canRetry: true, cause: error })
+  }
+  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}`, {
+    canRetry,
+    cause: error
+  })
 }

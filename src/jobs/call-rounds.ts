@@ -41,7 +41,13 @@ export class CallRounds<Kind extends string> {
       this.#answeredMs = systemClock.monotonicMs()
       resolve(result)
     }
-    this.#calls.push({ kind, key, askedMs: systemClock.monotonicMs(), run: async () => await run().then(answer, reject), reject })
+    this.#calls.push({
+      kind,
+      key,
+      askedMs: systemClock.monotonicMs(),
+      run: async () => await run().then(answer, reject),
+      reject
+    })
     if (!this.#isRunning) {
       this.#isRunning = true
       // All calls of this turn join the first round.

@@ -75,7 +75,9 @@ export class Isolation {
     this.#workers.delete(worker)
     this.#closing.abort()
     if (this.#workers.size > 0) {
-      const othersLeft = new Promise<void>(resolve => { this.#whenAlone = resolve })
+      const othersLeft = new Promise<void>(resolve => {
+        this.#whenAlone = resolve
+      })
       await within(this.#phaseMsMax, unlessAborted(signal, async () => await othersLeft).catch(() => {}))
       if (!signal.aborted) this.#workers.clear()
     }

@@ -2,7 +2,17 @@
 import { type Duration, unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
-import { checkedCount, checkedDuration, checkedPriority, checkedTopic, checkedTopics, checkOptions, type JobToPut, newJob, type PutOptions } from './arguments.ts'
+import {
+  checkedCount,
+  checkedDuration,
+  checkedPriority,
+  checkedTopic,
+  checkedTopics,
+  checkOptions,
+  type JobToPut,
+  newJob,
+  type PutOptions
+} from './arguments.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from './job.ts'
 import { MemoryStorage } from './memory-storage.ts'
@@ -100,7 +110,9 @@ export class JobQueue {
   constructor (options: JobQueueOptions = {}) {
     checkOptions(options, ['storage'])
     this.#storage = options.storage ?? new MemoryStorage()
-    if (typeof this.#storage.claim !== 'function') throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
+    if (typeof this.#storage.claim !== 'function') {
+      throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
+    }
     this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#giveBack(job))
     accesses.set(this, {
       held: this.#held,
@@ -148,7 +160,9 @@ export class JobQueue {
   }
 
   /** Aborted when a stop has waited long enough for workers: those who still have a job should release it at once. */
-  get cut (): AbortSignal { return this.#cutting.signal }
+  get cut (): AbortSignal {
+    return this.#cutting.signal
+  }
 
   /** Whether a job is still to be finished, as far as this queue knows: its time may be over. */
   holds (job: Job): boolean {
@@ -176,7 +190,9 @@ export class JobQueue {
    * @example await queue.putBatch([{ topic: 'emails', body: 'anna' }, { topic: 'emails', body: 'ben', priority: 1 }])
    */
   async putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
-    if (!Array.isArray(jobs) || jobs.length > batchJobsMax) throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
+    if (!Array.isArray(jobs) || jobs.length > batchJobsMax) {
+      throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
+    }
     for (const job of jobs) checkOptions(job, ['topic', 'body', ...putOptionNames])
     return jobs.length === 0 ? [] : await this.#put(jobs)
   }
@@ -217,7 +233,9 @@ export class JobQueue {
 
   /** Deletes up to 10,000 reserved jobs at once. @returns those that others may have by now, as their TTR was over: none, as a rule */
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
-    if (!Array.isArray(jobs) || jobs.length > batchJobsMax) throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
+    if (!Array.isArray(jobs) || jobs.length > batchJobsMax) {
+      throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
+    }
     for (const job of jobs) checkJob(job)
     const areDone = await this.#call(async () => await Promise.all(jobs.map(job => this.#store(job, deleted))))
     return jobs.filter((_, index) => areDone[index] === false)
@@ -333,7 +351,10 @@ export class JobQueue {
 
   async #put (jobs: readonly JobToPut[]): Promise<number[]> {
     const checked = jobs.map(newJob)
-    const ids = await this.#call(async () => await this.#storage.put(checked), checked.reduce((sum, job) => sum + job.body.length, 0))
+    const ids = await this.#call(
+      async () => await this.#storage.put(checked),
+      checked.reduce((sum, job) => sum + job.body.length, 0)
+    )
     this.#workers.wake()
     return ids
   }
@@ -365,14 +386,27 @@ export class JobQueue {
 
   async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
     const job = await this.#find(id)
-    if (job?.state === 'reserved') throw new RingMQError('NOT_FOUND', `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`)
+    if (job?.state === 'reserved') {
+      throw new RingMQError(
+        'NOT_FOUND',
+        `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
+      )
+    }
     const isDone = job !== undefined && from.includes(job.state) && await this.#storage.finish(job, undefined, outcome)
-    if (!isDone) throw new RingMQError('NOT_FOUND', `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`)
+    if (!isDone) {
+      throw new RingMQError(
+        'NOT_FOUND',
+        `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`
+      )
+    }
   }
 
   #lost (job: Job): RingMQError {
     this.#held.drop(job)
-    return new RingMQError('NOT_RESERVED', `job ${job.id} is no longer reserved: it was finished already, or its TTR of ${job.ttrMs} ms was over`)
+    return new RingMQError(
+      'NOT_RESERVED',
+      `job ${job.id} is no longer reserved: it was finished already, or its TTR of ${job.ttrMs} ms was over`
+    )
   }
 
   /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
@@ -382,7 +416,9 @@ export class JobQueue {
   }
 
   async #open (): Promise<void> {
-    if (storagesInUse.has(this.#storage)) throw new RingMQError('INVALID_ARGUMENT', 'another queue has this storage: make a new one for each queue')
+    if (storagesInUse.has(this.#storage)) {
+      throw new RingMQError('INVALID_ARGUMENT', 'another queue has this storage: make a new one for each queue')
+    }
     storagesInUse.add(this.#storage)
     try {
       await this.#storage.open()
@@ -442,5 +478,7 @@ export class JobQueue {
 }
 
 function checkJob (job: Job): void {
-  if (typeof job !== 'object' || job === null || typeof job.token !== 'string') throw invalidArgument('job', job, 'a job that reserve returned')
+  if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {
+    throw invalidArgument('job', job, 'a job that reserve returned')
+  }
 }

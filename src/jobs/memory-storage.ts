@@ -5,8 +5,16 @@ import { RingMQError } from '../client/errors/error.ts'
 import { checkedBytes, checkOptions } from './arguments.ts'
 import { Heap, isBefore } from '../base/collections/heap.ts'
 import {
-  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
-  type StoredJob, sweepJobsMax
+  isPostponed,
+  type JobCounts,
+  type JobKey,
+  type JobState,
+  type JobStorage,
+  type NewJob,
+  type Outcome,
+  type SeenJob,
+  type StoredJob,
+  sweepJobsMax
 } from './storage.ts'
 
 /** Options of `new MemoryStorage()`. */
@@ -69,7 +77,11 @@ export class MemoryStorage implements JobStorage {
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
     const bytes = jobs.reduce((sum, job) => sum + bytesOf(job), 0)
-    if (this.#bytes + bytes > this.#bytesMax) throw new RingMQError('QUEUE_FULL', `the jobs in memory have reached their limit of ${this.#bytesMax} bytes`, { canRetry: true })
+    if (this.#bytes + bytes > this.#bytesMax) {
+      throw new RingMQError('QUEUE_FULL', `the jobs in memory have reached their limit of ${this.#bytesMax} bytes`, {
+        canRetry: true
+      })
+    }
     return jobs.map(({ topic: name, body, priority, delayMs, ttrMs, uniqueId }) => {
       const topic = this.#topic(name)
       const known = uniqueId === undefined ? undefined : topic.byUniqueId.get(uniqueId)
@@ -165,14 +177,28 @@ export class MemoryStorage implements JobStorage {
   }
 
   async counts (name?: string): Promise<Map<string, JobCounts>> {
-    const topics = name === undefined ? [...this.#topics.values()] : [this.#topics.get(name)].filter(topic => topic !== undefined)
-    return new Map(topics.map(({ name, heaps: { delayed, ready, reserved, buried } }) =>
-      [name, { delayed: delayed.count, ready: ready.count, reserved: reserved.count, buried: buried.count }]))
+    const topics = name === undefined
+      ? [...this.#topics.values()]
+      : [this.#topics.get(name)].filter(topic => topic !== undefined)
+    return new Map(
+      topics.map((
+        { name, heaps: { delayed, ready, reserved, buried } }
+      ) => [name, { delayed: delayed.count, ready: ready.count, reserved: reserved.count, buried: buried.count }])
+    )
   }
 
   #topic (name: string): Topic {
     let topic = this.#topics.get(name)
-    if (topic === undefined) this.#topics.set(name, topic = { name, heaps: { delayed: new Heap(), ready: new Heap(), reserved: new Heap(), buried: new Heap() }, byUniqueId: new Map() })
+    if (topic === undefined) {
+      this.#topics.set(
+        name,
+        topic = {
+          name,
+          heaps: { delayed: new Heap(), ready: new Heap(), reserved: new Heap(), buried: new Heap() },
+          byUniqueId: new Map()
+        }
+      )
+    }
     return topic
   }
 
@@ -199,11 +225,23 @@ export class MemoryStorage implements JobStorage {
 
   #seen (row: Row): SeenJob {
     const isTimed = row.state === 'delayed' || row.state === 'reserved'
-    return { ...stored(row), state: row.state, remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0 }
+    return {
+      ...stored(row),
+      state: row.state,
+      remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0
+    }
   }
 }
 
-const bytesOf = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number => rowBytes + body.length + (uniqueId === undefined ? 0 : uniqueIdBytes + uniqueId.length)
+const bytesOf = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number =>
+  rowBytes + body.length + (uniqueId === undefined ? 0 : uniqueIdBytes + uniqueId.length)
 
-const stored = ({ id, topic, body, priority, ttrMs, attempts, crashes }: Row): StoredJob =>
-  ({ id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes })
+const stored = ({ id, topic, body, priority, ttrMs, attempts, crashes }: Row): StoredJob => ({
+  id,
+  topic: topic.name,
+  body: Buffer.from(body),
+  priority,
+  ttrMs,
+  attempts,
+  crashes
+})

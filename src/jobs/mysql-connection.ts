@@ -17,10 +17,10 @@ export interface Result {
 }
 
 export interface Session {
-  rows (sql: string, values?: readonly Value[]): Promise<Row[]>
-  run (sql: string, values?: readonly Value[]): Promise<Result>
+  rows(sql: string, values?: readonly Value[]): Promise<Row[]>
+  run(sql: string, values?: readonly Value[]): Promise<Result>
   /** The same for values of many megabytes. They are sent as they are, and not as text of twice the size. */
-  runLarge (sql: string, values: readonly Value[]): Promise<Result>
+  runLarge(sql: string, values: readonly Value[]): Promise<Result>
 }
 
 export interface ConnectionOptions {
@@ -34,16 +34,16 @@ type Done = (error: Error | null, result?: unknown) => void
 
 /** What is used of mysql2, which users install themselves: its types must not be needed to use the other storages. */
 interface Driver {
-  readonly stream: { destroy (): void, unref (): void }
-  on (event: 'error', listener: (error: Error) => void): void
-  connect (done: Done): void
-  query (sql: string, values: readonly Value[], done: Done): void
-  execute (sql: string, values: readonly Value[], done: Done): void
-  end (done: Done): void
-  destroy (): void
+  readonly stream: { destroy(): void, unref(): void }
+  on(event: 'error', listener: (error: Error) => void): void
+  connect(done: Done): void
+  query(sql: string, values: readonly Value[], done: Done): void
+  execute(sql: string, values: readonly Value[], done: Done): void
+  end(done: Done): void
+  destroy(): void
 }
 export interface MySQL2 {
-  createConnection (options: object): Driver
+  createConnection(options: object): Driver
 }
 
 /**
@@ -135,6 +135,8 @@ export async function loadMySQL2 (): Promise<MySQL2> {
     // A bundled program loads the package from beside its bundle.
     return await import(/* webpackIgnore: true */ 'mysql2' as string) as MySQL2
   } catch (error) {
-    throw new RingMQError('STORAGE_FAILED', 'MySQLStorage needs the package mysql2: npm install mysql2', { cause: error })
+    throw new RingMQError('STORAGE_FAILED', 'MySQLStorage needs the package mysql2: npm install mysql2', {
+      cause: error
+    })
   }
 }

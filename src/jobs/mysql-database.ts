@@ -6,20 +6,32 @@ import { type InTime, isRetriable, retrying } from '../client/deadlines.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { isCertificateProblem, messageOf } from './connection-problems.ts'
 import {
-  type ConnectionOptions, loadMySQL2, type MySQL2, MySQLConnection, type Result, type Row, type Session, type Value
+  type ConnectionOptions,
+  loadMySQL2,
+  type MySQL2,
+  MySQLConnection,
+  type Result,
+  type Row,
+  type Session,
+  type Value
 } from './mysql-connection.ts'
 
 /** The server takes no writes, as after a change of the primary. */
 const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
 /** The server has refused the statement, which had no effect and may succeed later. */
 const refusals: ReadonlySet<number> = new Set([
-  1205, 1213, // a lock that another transaction had for too long, a deadlock
+  1205,
+  1213, // a lock that another transaction had for too long, a deadlock
   1062, // another program has put a job with the same unique id at this moment
   ...readOnlyErrors
 ])
 const passingErrors: ReadonlySet<number> = new Set([
-  1040, 1203, 1226, // too many connections, in all or of this user
-  1053, 1927, 4031, // the server stops, or ends this connection
+  1040,
+  1203,
+  1226, // too many connections, in all or of this user
+  1053,
+  1927,
+  4031, // the server stops, or ends this connection
   ...refusals
 ])
 /** The disk, and the space that tables may take. */
@@ -47,7 +59,12 @@ export class MySQLDatabase {
       const version = String(row!['version'])
       const [major = 0, minor = 0] = version.split('.').map(Number)
       const isNew = /mariadb/i.test(version) ? major > 10 || (major === 10 && minor >= 6) : major >= 8
-      if (!isNew) throw new RingMQError('STORAGE_FAILED', `the database has version ${version}, which is too old: jobs need MySQL 8 or MariaDB 10.6`)
+      if (!isNew) {
+        throw new RingMQError(
+          'STORAGE_FAILED',
+          `the database has version ${version}, which is too old: jobs need MySQL 8 or MariaDB 10.6`
+        )
+      }
     } catch (error) {
       await this.close()
       throw error
@@ -94,7 +111,10 @@ export class MySQLDatabase {
     return await retrying(retryMs, async inTime => {
       isUndone = true
       try {
-        return await this.#try(async session => await work(session, () => { isUndone = false }), inTime)
+        return await this.#try(async session =>
+          await work(session, () => {
+            isUndone = false
+          }), inTime)
       } catch (error) {
         isUndone ||= refusals.has(errnoOf(error))
         throw failure(error)

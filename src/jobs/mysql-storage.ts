@@ -13,8 +13,16 @@ import type { Row, Session, Value } from './mysql-connection.ts'
 import { MySQLDatabase } from './mysql-database.ts'
 import { MySQLTables, now } from './mysql-tables.ts'
 import {
-  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
-  type StoredJob, sweepJobsMax
+  isPostponed,
+  type JobCounts,
+  type JobKey,
+  type JobState,
+  type JobStorage,
+  type NewJob,
+  type Outcome,
+  type SeenJob,
+  type StoredJob,
+  sweepJobsMax
 } from './storage.ts'
 
 /** Options of `new MySQLStorage()`. */
@@ -72,16 +80,29 @@ export class MySQLStorage implements JobStorage {
   constructor (options: MySQLStorageOptions) {
     checkOptions(options, ['url', 'prefix', 'connectionLimit', 'ssl', 'timeout'])
     const { url, prefix = 'ringmq', connectionLimit = usualConnections, ssl } = options ?? {}
-    if (typeof url !== 'string' || !/^mysql:\/\/[^/]+\/./.test(url) || parsedUrl(url) === undefined) throw invalidArgument('url', url, "an address with a database, such as 'mysql://user:password@127.0.0.1:3306/jobs'")
-    if (typeof prefix !== 'string' || !/^\w{1,50}$/.test(prefix)) throw invalidArgument('prefix', prefix, '1 to 50 letters, digits and _')
-    if (ssl !== undefined && (typeof ssl !== 'object' || ssl === null)) throw invalidArgument('ssl', ssl, 'an object, such as { ca }')
+    if (typeof url !== 'string' || !/^mysql:\/\/[^/]+\/./.test(url) || parsedUrl(url) === undefined) {
+      throw invalidArgument(
+        'url',
+        url,
+        "an address with a database, such as 'mysql://user:password@127.0.0.1:3306/jobs'"
+      )
+    }
+    if (typeof prefix !== 'string' || !/^\w{1,50}$/.test(prefix)) {
+      throw invalidArgument('prefix', prefix, '1 to 50 letters, digits and _')
+    }
+    if (ssl !== undefined && (typeof ssl !== 'object' || ssl === null)) {
+      throw invalidArgument('ssl', ssl, 'an object, such as { ca }')
+    }
     checkedCount('connectionLimit', connectionLimit, 1000)
     const timeoutMs = checkedTimeout(options.timeout)
     this.#database = new MySQLDatabase({ url, ssl, timeoutMs })
     this.#tables = new MySQLTables(this.#database, prefix)
     this.#jobs = this.#tables.jobs
     this.#about = this.#tables.about
-    this.#rounds = new CallRounds({ put: putCallsMax, change: connectionLimit, read: connectionLimit, alone: 1 }, timeoutMs)
+    this.#rounds = new CallRounds(
+      { put: putCallsMax, change: connectionLimit, read: connectionLimit, alone: 1 },
+      timeoutMs
+    )
   }
 
   async open (): Promise<void> {
@@ -102,17 +123,22 @@ export class MySQLStorage implements JobStorage {
     if (!this.#tables.has('unique_id') && jobs.some(isUnique)) {
       await this.#rounds.run('alone', async () => await this.#tables.add('unique_id'))
     }
-    return await this.#rounds.run('put', async () => await new Promise((resolve, reject) => {
-      // The round begins all its puts before the statement is made.
-      if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
-    }))
+    return await this.#rounds.run('put', async () =>
+      await new Promise((resolve, reject) => {
+        // The round begins all its puts before the statement is made.
+        if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
+      }))
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
     return await this.#rounds.run('alone', async () => {
       for (let left = claimTriesMax; left > 0; left--) {
-        const shares = topics.length === 1 ? [[Buffer.from(topics[0]!), count] as const] : await this.#shares(topics, count)
-        const claimed = shares.length === 0 ? [] : await this.#database.transact(async session => await this.#claim(session, shares, token))
+        const shares = topics.length === 1
+          ? [[Buffer.from(topics[0]!), count] as const]
+          : await this.#shares(topics, count)
+        const claimed = shares.length === 0
+          ? []
+          : await this.#database.transact(async session => await this.#claim(session, shares, token))
         if (claimed.length > 0 || shares.length === 0 || topics.length === 1) return claimed
       }
       return []
@@ -120,28 +146,44 @@ export class MySQLStorage implements JobStorage {
   }
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    const isHeld = token === undefined ? "state <> 'reserved'" : `state = 'reserved' AND token = ? AND sort_key > ${now}`
+    const isHeld = token === undefined
+      ? "state <> 'reserved'"
+      : `state = 'reserved' AND token = ? AND sort_key > ${now}`
     const holder = token === undefined ? [id] : [id, Buffer.from(token)]
     return await this.#rounds.run('change', async () => {
-      if (outcome.to === 'deleted') return (await this.#database.run(`DELETE FROM ${this.#jobs} WHERE id = ? AND ${isHeld}`, holder)).affectedRows === 1
+      if (outcome.to === 'deleted') {
+        return (await this.#database.run(`DELETE FROM ${this.#jobs} WHERE id = ? AND ${isHeld}`, holder))
+          .affectedRows === 1
+      }
       const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
       const priority = outcome.priority ?? null
-      const [state, key, ...keys] = outcome.to === 'buried' ? ['buried', '0'] : delayMs > 0 ? ['delayed', `${now} + ?`, delayMs] : ['ready', 'COALESCE(?, priority)', priority]
+      const [state, key, ...keys] = outcome.to === 'buried'
+        ? ['buried', '0']
+        : delayMs > 0
+        ? ['delayed', `${now} + ?`, delayMs]
+        : ['ready', 'COALESCE(?, priority)', priority]
       // MySQL sets one column after the other: those that depend on the old state come before it.
-      const { affectedRows } = await this.#database.run(`
+      const { affectedRows } = await this.#database.run(
+        `
         UPDATE ${this.#jobs} SET ${this.#setCrashes("IF(state = 'buried', 0, crashes)")}
           attempts = IF(state = 'buried', 0, attempts - ?), state = '${state}', sort_key = ${key},
           priority = COALESCE(?, priority), wait_ms = ?, token = NULL
         WHERE id = ? AND ${isHeld}
-      `, [Number(isPostponed(token, outcome)), ...keys, priority, delayMs, ...holder])
+      `,
+        [Number(isPostponed(token, outcome)), ...keys, priority, delayMs, ...holder]
+      )
       return affectedRows === 1
     }, id)
   }
 
   async extend ({ id }: JobKey, token: string): Promise<boolean> {
-    return await this.#rounds.run('change', async () => (await this.#database.run(`
+    return await this.#rounds.run('change', async () =>
+      (await this.#database.run(
+        `
       UPDATE ${this.#jobs} SET sort_key = ${now} + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND sort_key > ${now}
-    `, [id, Buffer.from(token)])).affectedRows === 1, id)
+    `,
+        [id, Buffer.from(token)]
+      )).affectedRows === 1, id)
   }
 
   async sweep (topics: readonly string[]): Promise<number> {
@@ -166,14 +208,21 @@ export class MySQLStorage implements JobStorage {
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return await this.#see(`FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}' ORDER BY sort_key, id LIMIT ?`, [Buffer.from(topic), count])
+    return await this.#see(
+      `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}' ORDER BY sort_key, id LIMIT ?`,
+      [Buffer.from(topic), count]
+    )
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
     const [where, values] = topic === undefined ? ['', []] : ['WHERE topic = ?', [Buffer.from(topic)]]
-    const rows = await this.#rounds.run('read', async () => await this.#database.rows(`
+    const rows = await this.#rounds.run('read', async () =>
+      await this.#database.rows(
+        `
       SELECT topic, state, COUNT(*) AS jobs FROM ${this.#jobs} ${where} GROUP BY topic, state
-    `, values))
+    `,
+        values
+      ))
     const counts = new Map<string, Record<JobState, number>>()
     for (const { topic, state, jobs } of rows) {
       const name = String(topic)
@@ -205,7 +254,9 @@ export class MySQLStorage implements JobStorage {
   }
 
   async #insert (jobs: readonly NewJob[]): Promise<number[]> {
-    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) return [(await this.#database.run(...this.#insertion(jobs))).insertId]
+    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) {
+      return [(await this.#database.run(...this.#insertion(jobs))).insertId]
+    }
     return await this.#database.transact(async session => {
       // The ids of one statement have this distance, which is above 1 where several servers take writes.
       const [row] = await session.rows('SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet')
@@ -216,14 +267,24 @@ export class MySQLStorage implements JobStorage {
       for (const group of statementsOf(jobs, bytesMax)) {
         const [{ topic, body, uniqueId }] = group as [NewJob]
         if (uniqueId !== undefined) {
-          const [known] = await session.rows(`SELECT id FROM ${this.#jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`, [Buffer.from(topic), Buffer.from(uniqueId)])
+          const [known] = await session.rows(
+            `SELECT id FROM ${this.#jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`,
+            [Buffer.from(topic), Buffer.from(uniqueId)]
+          )
           if (known !== undefined) {
             ids.push(Number(known['id']))
             continue
           }
         }
-        const { insertId } = await (body.length > bytesMax ? session.runLarge(...this.#insertion(group)) : session.run(...this.#insertion(group)))
-        if (body.length > bodyPartBytesMax) await session.runLarge(`UPDATE ${this.#jobs} SET body_rest = ? WHERE id = ?`, [body.subarray(bodyPartBytesMax), insertId])
+        const { insertId } = await (body.length > bytesMax
+          ? session.runLarge(...this.#insertion(group))
+          : session.run(...this.#insertion(group)))
+        if (body.length > bodyPartBytesMax) {
+          await session.runLarge(`UPDATE ${this.#jobs} SET body_rest = ? WHERE id = ?`, [
+            body.subarray(bodyPartBytesMax),
+            insertId
+          ])
+        }
         for (const index of group.keys()) ids.push(insertId + index * Number(row!['step']))
       }
       return ids
@@ -231,58 +292,114 @@ export class MySQLStorage implements JobStorage {
   }
 
   #insertion (jobs: readonly NewJob[]): [sql: string, values: Value[]] {
-    const rows = jobs.map(({ delayMs }) => delayMs > 0 ? `(?, 'delayed', ${now} + ?, ?, ?, ?, ?)` : "(?, 'ready', ?, ?, ?, ?, ?)")
-    const values = jobs.flatMap(({ topic, body, priority, delayMs, ttrMs }) =>
-      [Buffer.from(topic), delayMs > 0 ? delayMs : priority, priority, ttrMs, delayMs, body.subarray(0, bodyPartBytesMax)])
+    const rows = jobs.map(({ delayMs }) =>
+      delayMs > 0 ? `(?, 'delayed', ${now} + ?, ?, ?, ?, ?)` : "(?, 'ready', ?, ?, ?, ?, ?)"
+    )
+    const values = jobs.flatMap((
+      { topic, body, priority, delayMs, ttrMs }
+    ) => [
+      Buffer.from(topic),
+      delayMs > 0 ? delayMs : priority,
+      priority,
+      ttrMs,
+      delayMs,
+      body.subarray(0, bodyPartBytesMax)
+    ])
     const [{ uniqueId }] = jobs as [NewJob]
-    if (uniqueId !== undefined) return [`INSERT INTO ${this.#jobs} (topic, state, sort_key, priority, ttr_ms, wait_ms, body, unique_id) VALUES ${rows.join().replace(/\)$/, ', ?)')}`, [...values, Buffer.from(uniqueId)]]
-    return [`INSERT INTO ${this.#jobs} (topic, state, sort_key, priority, ttr_ms, wait_ms, body) VALUES ${rows.join()}`, values]
+    if (uniqueId !== undefined) {
+      return [
+        `INSERT INTO ${this.#jobs} (topic, state, sort_key, priority, ttr_ms, wait_ms, body, unique_id) VALUES ${
+          rows.join().replace(/\)$/, ', ?)')
+        }`,
+        [...values, Buffer.from(uniqueId)]
+      ]
+    }
+    return [
+      `INSERT INTO ${this.#jobs} (topic, state, sort_key, priority, ttr_ms, wait_ms, body) VALUES ${rows.join()}`,
+      values
+    ]
   }
 
   /** How many of the next jobs each topic has. */
-  async #shares (topics: readonly string[], count: number): Promise<ReadonlyArray<readonly [topic: Buffer, count: number]>> {
-    const found = await this.#database.rows(`SELECT DISTINCT topic FROM ${this.#jobs} WHERE topic IN (?) AND state = 'ready'`, [topics.map(topic => Buffer.from(topic))])
+  async #shares (
+    topics: readonly string[],
+    count: number
+  ): Promise<ReadonlyArray<readonly [topic: Buffer, count: number]>> {
+    const found = await this.#database.rows(
+      `SELECT DISTINCT topic FROM ${this.#jobs} WHERE topic IN (?) AND state = 'ready'`,
+      [topics.map(topic => Buffer.from(topic))]
+    )
     if (found.length === 0) return []
-    const heads = found.map(() => `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ?)`)
-    const next = await this.#database.rows(`${heads.join(' UNION ALL ')} ORDER BY sort_key, id LIMIT ?`, [...found.flatMap(row => [row['topic'] as Buffer, count]), count])
+    const heads = found.map(() =>
+      `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ?)`
+    )
+    const next = await this.#database.rows(`${heads.join(' UNION ALL ')} ORDER BY sort_key, id LIMIT ?`, [
+      ...found.flatMap(row => [row['topic'] as Buffer, count]),
+      count
+    ])
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
   }
 
-  async #claim (session: Session, shares: ReadonlyArray<readonly [topic: Buffer, count: number]>, token: string): Promise<StoredJob[]> {
+  async #claim (
+    session: Session,
+    shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
+    token: string
+  ): Promise<StoredJob[]> {
     const ids: number[] = []
     for (const share of shares) {
-      const rows = await session.rows(`
+      const rows = await session.rows(
+        `
         SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ? FOR UPDATE SKIP LOCKED
-      `, share)
+      `,
+        share
+      )
       ids.push(...rows.map(row => Number(row['id'])))
     }
     if (ids.length === 0) return []
     // The index only says where to look: what counts is the row, which is locked from here on.
-    const rows = await session.rows(`SELECT * FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state = 'ready' FOR UPDATE`, [ids])
+    const rows = await session.rows(
+      `SELECT * FROM ${this.#jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state = 'ready' FOR UPDATE`,
+      [ids]
+    )
     if (rows.length === 0) return []
     // Older versions kick a job without resetting its crashes.
-    await session.run(`
+    await session.run(
+      `
       UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms,
         ${this.#setCrashes('LEAST(crashes, attempts)')} attempts = attempts + 1, token = ? WHERE id IN (?)
-    `, [Buffer.from(token), rows.map(row => Number(row['id']))])
+    `,
+      [Buffer.from(token), rows.map(row => Number(row['id']))]
+    )
     // Sorted here: MySQL would need sort memory for the bodies.
-    return rows.map(stored).map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) => a.priority - b.priority || a.id - b.id)
+    return rows.map(stored).map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>
+      a.priority - b.priority || a.id - b.id
+    )
   }
 
-  async #times (topics: readonly Buffer[]): Promise<{ readonly now: number, readonly clock: number, readonly next: number }> {
-    const [row] = await this.#database.rows(`
+  async #times (
+    topics: readonly Buffer[]
+  ): Promise<{ readonly now: number, readonly clock: number, readonly next: number }> {
+    const [row] = await this.#database.rows(
+      `
       SELECT ${now} AS now_ms, clock_ms, (SELECT MIN(first_ms) FROM (
         SELECT MIN(sort_key) AS first_ms FROM ${this.#jobs} WHERE topic IN (?) AND ${isTimed} GROUP BY topic, state
       ) AS firsts) AS next_ms FROM ${this.#about}
-    `, [topics])
+    `,
+      [topics]
+    )
     const next = row!['next_ms']
-    return { now: Number(row!['now_ms']), clock: Number(row!['clock_ms']), next: next === null ? Infinity : Number(next) }
+    return {
+      now: Number(row!['now_ms']),
+      clock: Number(row!['clock_ms']),
+      next: next === null ? Infinity : Number(next)
+    }
   }
 
   /** If the clock was put back, nothing waits longer than its delay or its TTR from now on. Several programs may do this at once. */
   async #setClock (times: { readonly now: number, readonly clock: number }): Promise<void> {
     if (times.now < times.clock) {
-      const clamp = async (): Promise<number> => (await this.#database.run(`
+      const clamp = async (): Promise<number> =>
+        (await this.#database.run(`
         UPDATE ${this.#jobs} SET sort_key = ${now} + wait_ms WHERE ${isTimed} AND sort_key > ${now} + wait_ms LIMIT ${clampJobsMax}
       `)).affectedRows
       while (await clamp() === clampJobsMax);
@@ -293,23 +410,36 @@ export class MySQLStorage implements JobStorage {
   async #makeReady (topics: readonly Buffer[]): Promise<void> {
     const isDue = `${isTimed} AND sort_key <= ${now}`
     await this.#database.transact(async session => {
-      const rows = await session.rows(`
+      const rows = await session.rows(
+        `
         SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic IN (?) AND ${isDue} LIMIT ${sweepJobsMax} FOR UPDATE SKIP LOCKED
-      `, [topics])
+      `,
+        [topics]
+      )
       if (rows.length === 0) return
-      await session.run(`
+      await session.run(
+        `
         UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET ${this.#setCrashes("crashes + (state = 'reserved')")}
           state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue}
-      `, [rows.map(row => Number(row['id']))])
+      `,
+        [rows.map(row => Number(row['id']))]
+      )
     })
   }
 
   async #see (where: string, values: readonly Value[]): Promise<SeenJob[]> {
-    const rows = await this.#rounds.run('read', async () => await this.#database.rows(`SELECT *, ${now} AS now_ms FROM ${this.#jobs} ${where}`, values))
+    const rows = await this.#rounds.run(
+      'read',
+      async () => await this.#database.rows(`SELECT *, ${now} AS now_ms FROM ${this.#jobs} ${where}`, values)
+    )
     return rows.map(row => {
       const state = row['state'] as JobState
       const waitsForTime = state === 'delayed' || state === 'reserved'
-      return { ...stored(row), state, remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0 }
+      return {
+        ...stored(row),
+        state,
+        remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0
+      }
     })
   }
 }

@@ -15,14 +15,14 @@ import { keyNames, scripts } from './redis-scripts.ts'
 
 /** What is used of ioredis, which users install themselves: its types must not be needed to use the others. */
 export interface Commands {
-  info (section: string): Promise<string>
-  incrby (key: string, count: number): Promise<number>
-  sadd (key: string, ...members: readonly string[]): Promise<number>
-  srem (key: string, member: string): Promise<number>
-  smembers (key: string): Promise<string[]>
-  zcard (key: string): Promise<number>
-  zrange (key: string, first: number, last: number, ...more: readonly 'WITHSCORES'[]): Promise<string[]>
-  hexists (key: string, field: string): Promise<number>
+  info(section: string): Promise<string>
+  incrby(key: string, count: number): Promise<number>
+  sadd(key: string, ...members: readonly string[]): Promise<number>
+  srem(key: string, member: string): Promise<number>
+  smembers(key: string): Promise<string[]>
+  zcard(key: string): Promise<number>
+  zrange(key: string, first: number, last: number, ...more: readonly 'WITHSCORES'[]): Promise<string[]>
+  hexists(key: string, field: string): Promise<number>
 }
 interface NodeAddress {
   readonly host: string
@@ -32,17 +32,17 @@ interface Client extends Commands {
   readonly status: string
   /** A cluster has none. */
   readonly stream?: { readonly writable: boolean }
-  connect (): Promise<void>
-  disconnect (): void
-  on (event: 'error' | 'node error' | 'close', listener: (error: Error) => void): void
-  defineCommand (name: string, definition: { readonly lua: string, readonly numberOfKeys: number }): void
+  connect(): Promise<void>
+  disconnect(): void
+  on(event: 'error' | 'node error' | 'close', listener: (error: Error) => void): void
+  defineCommand(name: string, definition: { readonly lua: string, readonly numberOfKeys: number }): void
   /** Only a cluster has it. */
-  nodes? (): Array<{ readonly options: NodeAddress }>
+  nodes?(): Array<{ readonly options: NodeAddress }>
 }
 interface IORedis {
   /** Versions before 5.2.5 have no export `Redis`. */
-  readonly default: new (url: string, options: object) => Client
-  readonly Cluster: new (nodes: ReadonlyArray<string | NodeAddress>, options: object) => Client
+  readonly default: new(url: string, options: object) => Client
+  readonly Cluster: new(nodes: ReadonlyArray<string | NodeAddress>, options: object) => Client
 }
 
 export interface RedisConnectionOptions {
@@ -87,7 +87,7 @@ export class RedisConnection {
     } catch (error) {
       // A cluster client hides why a socket has closed. A plain connection to the same node fails with the cause.
       if (options.isCluster && /connection is closed/i.test(messageOf(error))) {
-        (await RedisConnection.open({ ...options, isCluster: false })).close()
+        ;(await RedisConnection.open({ ...options, isCluster: false })).close()
       }
       throw error
     }
@@ -151,7 +151,9 @@ export class RedisConnection {
         // Half of the time, so that a request can outlast an attempt that meets silence.
         await this.#connect(failures % 2 === 1 ? this.#options.timeoutMs / 2 : this.#options.timeoutMs)
       } catch (error) {
-        if (!(error as RingMQError).canRetry) for (const request of this.#unsent) request.reject(error as RingMQError)
+        if (!(error as RingMQError).canRetry) {
+          for (const request of this.#unsent) request.reject(error as RingMQError)
+        }
         await sleep(retryDelayMs(failures), this.#closing.signal)
       }
     }
@@ -198,7 +200,11 @@ export class RedisConnection {
     const { url, isCluster, timeoutMs } = this.#options
     const connectTimeout = Math.min(timeoutMs, 2 ** 31 - 1)
     const options = {
-      lazyConnect: true, connectTimeout, disconnectTimeout: 0, keepAlive: keepAliveMs, retryStrategy: null
+      lazyConnect: true,
+      connectTimeout,
+      disconnectTimeout: 0,
+      keepAlive: keepAliveMs,
+      retryStrategy: null
     }
     const { default: Redis, Cluster } = this.#ioredis
     if (!isCluster) return new Redis(url, options)
@@ -264,6 +270,8 @@ async function loadPackage (): Promise<IORedis> {
     // A bundled program loads the package from beside its bundle.
     return await import(/* webpackIgnore: true */ 'ioredis' as string) as IORedis
   } catch (error) {
-    throw new RingMQError('STORAGE_FAILED', 'RedisStorage needs the package ioredis: npm install ioredis', { cause: error })
+    throw new RingMQError('STORAGE_FAILED', 'RedisStorage needs the package ioredis: npm install ioredis', {
+      cause: error
+    })
   }
 }

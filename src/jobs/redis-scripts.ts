@@ -53,7 +53,8 @@ const script = (body: string, flags = ' flags=allow-oom'): string => `#!lua${fla
 
 export const scripts = {
   /** For each job: id, priority, delay, TTR, body, unique id or nothing. Returns their ids. */
-  put: script(`
+  put: script(
+    `
 local ids = {}
 for i = 1, #ARGV, 6 do
   local id, delay, unique = ARGV[i], tonumber(ARGV[i + 2]), ARGV[i + 5]
@@ -73,7 +74,9 @@ for i = 1, #ARGV, 6 do
   ids[#ids + 1] = id
 end
 return ids
-`, ''),
+`,
+    ''
+  ),
 
   /** Count, token. Returns for each job: id, priority, TTR, attempts, crashes, body. */
   claim: script(`
@@ -143,7 +146,8 @@ return next
 `),
 
   /** Ids. Returns for each job that is there: id, priority, TTR, attempts, crashes, body, state, milliseconds left. */
-  see: script(`
+  see: script(
+    `
 local found = {}
 for _, id in ipairs(ARGV) do
   local job = load(id)
@@ -154,5 +158,7 @@ for _, id in ipairs(ARGV) do
   end
 end
 return found
-`, ' flags=no-writes')
+`,
+    ' flags=no-writes'
+  )
 } as const

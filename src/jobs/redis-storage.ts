@@ -6,7 +6,14 @@ import { parsedUrl } from './connection-problems.ts'
 import { type Commands, RedisConnection, type RedisConnectionOptions } from './redis-connection.ts'
 import { keyNames, type scripts } from './redis-scripts.ts'
 import {
-  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
+  isPostponed,
+  type JobCounts,
+  type JobKey,
+  type JobState,
+  type JobStorage,
+  type NewJob,
+  type Outcome,
+  type SeenJob,
   type StoredJob
 } from './storage.ts'
 
@@ -58,9 +65,16 @@ export class RedisStorage implements JobStorage {
       const info = await this.#ask(async client => await client.info('server')) +
         await this.#ask(async client => await client.info('memory'))
       const version = /^redis_version:(\S+)/m.exec(info)?.[1] ?? ''
-      if (Number.parseInt(version) < versionMin) throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
+      if (Number.parseInt(version) < versionMin) {
+        throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
+      }
       const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1]
-      if (policy !== 'noeviction') throw new RingMQError('STORAGE_FAILED', `Redis may delete jobs when its memory is full: set maxmemory-policy to noeviction (it is ${policy})`)
+      if (policy !== 'noeviction') {
+        throw new RingMQError(
+          'STORAGE_FAILED',
+          `Redis may delete jobs when its memory is full: set maxmemory-policy to noeviction (it is ${policy})`
+        )
+      }
     } catch (error) {
       await this.close()
       throw error
@@ -79,7 +93,10 @@ export class RedisStorage implements JobStorage {
         const { priority, delayMs, ttrMs, body, uniqueId = '' } = jobs[index]!
         return [textOf(ids[index]!), priority, delayMs, ttrMs, body, uniqueId]
       })
-      const [found] = await Promise.all([this.#run('put', topic, words), this.#ask(async client => await client.sadd(this.#topicsKey, topic))])
+      const [found] = await Promise.all([
+        this.#run('put', topic, words),
+        this.#ask(async client => await client.sadd(this.#topicsKey, topic))
+      ])
       for (const [i, index] of indexes.entries()) ids[index] = Number((found as Buffer[])[i])
     }))
     return ids
@@ -94,7 +111,9 @@ export class RedisStorage implements JobStorage {
       // Jobs that are reserved must reach their workers, even if the node of another topic has failed.
       const failed = results.find(result => result.status === 'rejected')
       if (claimed.length === 0 && failed !== undefined) throw failed.reason
-      if (claimed.length > 0 || shares.length === 0) return claimed.sort((a, b) => a.priority - b.priority || a.id - b.id)
+      if (claimed.length > 0 || shares.length === 0) {
+        return claimed.sort((a, b) => a.priority - b.priority || a.id - b.id)
+      }
     }
     return []
   }
@@ -118,24 +137,34 @@ export class RedisStorage implements JobStorage {
   /** Looks in every topic, as only they know their jobs. */
   async find (id: number): Promise<SeenJob | undefined> {
     const topics = await this.#topics()
-    const isThere = await Promise.all(topics.map(async topic => await this.#ask(async client => await client.hexists(this.#key(topic, 'jobs'), textOf(id)))))
+    const isThere = await Promise.all(
+      topics.map(async topic =>
+        await this.#ask(async client => await client.hexists(this.#key(topic, 'jobs'), textOf(id)))
+      )
+    )
     const topic = topics[isThere.indexOf(1)]
     return topic === undefined ? undefined : (await this.#see(topic, [textOf(id)]))[0]
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return await this.#see(topic, await this.#ask(async client => await client.zrange(this.#key(topic, state), 0, count - 1)))
+    return await this.#see(
+      topic,
+      await this.#ask(async client => await client.zrange(this.#key(topic, state), 0, count - 1))
+    )
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
     const topics = topic === undefined ? await this.#topics() : [topic]
     const found = await Promise.all(topics.map(async topic => [topic, await this.#countsOf(topic)] as const))
-    const isEmpty = ([, counts]: readonly [string, JobCounts]): boolean => Object.values(counts).every(count => count === 0)
+    const isEmpty = ([, counts]: readonly [string, JobCounts]): boolean =>
+      Object.values(counts).every(count => count === 0)
     await Promise.all(found.filter(isEmpty).map(async ([topic]) => await this.#forget(topic)))
     return new Map(found.filter(topic => !isEmpty(topic)))
   }
 
-  get #topicsKey (): string { return `${this.#prefix}:topics` }
+  get #topicsKey (): string {
+    return `${this.#prefix}:topics`
+  }
 
   /** The tag is never empty, and ends at the same place for all keys of a topic, whatever its name is. */
   #key (topic: string, name: typeof keyNames[number]): string {
@@ -147,7 +176,11 @@ export class RedisStorage implements JobStorage {
   }
 
   async #countsOf (topic: string): Promise<JobCounts> {
-    const counts = await Promise.all(states.map(async state => [state, await this.#ask(async client => await client.zcard(this.#key(topic, state)))] as const))
+    const counts = await Promise.all(
+      states.map(async state =>
+        [state, await this.#ask(async client => await client.zcard(this.#key(topic, state)))] as const
+      )
+    )
     return Object.fromEntries(counts) as Record<JobState, number>
   }
 
@@ -163,10 +196,19 @@ export class RedisStorage implements JobStorage {
   }
 
   /** How many of the next jobs each topic has. */
-  async #shares (topics: readonly string[], count: number): Promise<ReadonlyArray<readonly [topic: string, count: number]>> {
+  async #shares (
+    topics: readonly string[],
+    count: number
+  ): Promise<ReadonlyArray<readonly [topic: string, count: number]>> {
     const found = await Promise.all(topics.map(async topic => {
-      const words = await this.#ask(async client => await client.zrange(this.#key(topic, 'ready'), 0, count - 1, 'WITHSCORES'))
-      return Array.from({ length: words.length / 2 }, (_, index) => ({ topic, id: words[2 * index]!, priority: Number(words[2 * index + 1]) }))
+      const words = await this.#ask(async client =>
+        await client.zrange(this.#key(topic, 'ready'), 0, count - 1, 'WITHSCORES')
+      )
+      return Array.from({ length: words.length / 2 }, (_, index) => ({
+        topic,
+        id: words[2 * index]!,
+        priority: Number(words[2 * index + 1])
+      }))
     }))
     const next = found.flat().sort((a, b) => a.priority - b.priority || (a.id < b.id ? -1 : 1)).slice(0, count)
     return [...Map.groupBy(next, job => job.topic)].map(([topic, jobs]) => [topic, jobs.length])
@@ -174,13 +216,21 @@ export class RedisStorage implements JobStorage {
 
   async #see (topic: string, ids: readonly string[]): Promise<SeenJob[]> {
     if (ids.length === 0) return []
-    return rows(await this.#run('see', topic, ids), 8).map(row => ({ ...stored(topic, row), state: String(row[6]) as JobState, remainingMs: Number(row[7]) }))
+    return rows(await this.#run('see', topic, ids), 8).map(row => ({
+      ...stored(topic, row),
+      state: String(row[6]) as JobState,
+      remainingMs: Number(row[7])
+    }))
   }
 
   async #run (name: keyof typeof scripts, topic: string, words: readonly Argument[]): Promise<unknown> {
     const keys = keyNames.map(name => this.#key(topic, name))
     // ioredis makes a method of each script, and one that returns bytes as they are.
-    return await this.#ask(async client => await (client as unknown as Record<string, (...words: readonly Argument[]) => Promise<unknown>>)[`${name}Buffer`]!(...keys, ...words))
+    return await this.#ask(async client =>
+      await (client as unknown as Record<string, (...words: readonly Argument[]) => Promise<unknown>>)[
+        `${name}Buffer`
+      ]!(...keys, ...words)
+    )
   }
 
   async #ask<T> (command: (client: Commands) => Promise<T>): Promise<T> {
@@ -191,7 +241,17 @@ export class RedisStorage implements JobStorage {
 const textOf = (id: number): string => String(id).padStart(16, '0')
 
 const rows = (values: unknown, width: number): unknown[][] =>
-  Array.from({ length: (values as unknown[]).length / width }, (_, index) => (values as unknown[]).slice(index * width, (index + 1) * width))
+  Array.from(
+    { length: (values as unknown[]).length / width },
+    (_, index) => (values as unknown[]).slice(index * width, (index + 1) * width)
+  )
 
-const stored = (topic: string, [id, priority, ttrMs, attempts, crashes, body]: readonly unknown[]): StoredJob =>
-  ({ id: Number(id), topic, body: body as Buffer, priority: Number(priority), ttrMs: Number(ttrMs), attempts: Number(attempts), crashes: Number(crashes) })
+const stored = (topic: string, [id, priority, ttrMs, attempts, crashes, body]: readonly unknown[]): StoredJob => ({
+  id: Number(id),
+  topic,
+  body: body as Buffer,
+  priority: Number(priority),
+  ttrMs: Number(ttrMs),
+  attempts: Number(attempts),
+  crashes: Number(crashes)
+})

@@ -43,13 +43,19 @@ export class Reservation {
   }
 
   /** Aborted when the handler should end: its time is over, the job is lost, or the timeout of a stop is over. */
-  get signal (): AbortSignal { return this.#aborting.signal }
+  get signal (): AbortSignal {
+    return this.#aborting.signal
+  }
 
   /** Whether a stop has ended the handler, which then is not to blame for what it throws. */
-  get isCut (): boolean { return this.#isCut }
+  get isCut (): boolean {
+    return this.#isCut
+  }
 
   /** Whether the handler was abandoned because it went on after its timeout. */
-  get hasHung (): boolean { return this.#hasHung }
+  get hasHung (): boolean {
+    return this.#hasHung
+  }
 
   /**
    * Runs the handler. It rejects without waiting for the handler when others may get the job.

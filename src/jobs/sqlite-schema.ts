@@ -14,8 +14,8 @@ export interface Tables {
 
 /** What is used of a `DatabaseSync`. */
 interface Database {
-  exec (sql: string): void
-  prepare (sql: string): { all (...values: string[]): Array<Record<string, unknown>> }
+  exec(sql: string): void
+  prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
 }
 
 /** It grows only with a change that older versions must not meet. They ignore added columns. */

@@ -15,8 +15,16 @@ import { sleep } from '../client/timers.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from './arguments.ts'
 import { prepareTables, type Tables } from './sqlite-schema.ts'
 import {
-  isPostponed, type JobCounts, type JobKey, type JobState, type JobStorage, type NewJob, type Outcome, type SeenJob,
-  type StoredJob, sweepJobsMax
+  isPostponed,
+  type JobCounts,
+  type JobKey,
+  type JobState,
+  type JobStorage,
+  type NewJob,
+  type Outcome,
+  type SeenJob,
+  type StoredJob,
+  sweepJobsMax
 } from './storage.ts'
 
 /** Options of `new SQLiteStorage()`. */
@@ -109,13 +117,23 @@ export class SQLiteStorage implements JobStorage {
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
     return await this.#transact(() => {
-      if (this.#usedBytes() > this.#bytesMax) throw new RingMQError('QUEUE_FULL', `the jobs in ${this.#path} have reached their limit of ${this.#bytesMax} bytes`, { canRetry: true })
+      if (this.#usedBytes() > this.#bytesMax) {
+        throw new RingMQError(
+          'QUEUE_FULL',
+          `the jobs in ${this.#path} have reached their limit of ${this.#bytesMax} bytes`,
+          { canRetry: true }
+        )
+      }
       const now = this.#now()
       return jobs.map(({ topic, body, priority, delayMs, ttrMs, uniqueId = null }) => {
-        const known = uniqueId === null ? undefined : this.#statement('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?').get(topic, uniqueId)
+        const known = uniqueId === null
+          ? undefined
+          : this.#statement('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?').get(topic, uniqueId)
         if (known !== undefined) return known['id'] as number
         const place = delayMs > 0 ? ['delayed', now + delayMs] as const : ['ready', priority] as const
-        const { lastInsertRowid: id } = this.#statement('INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)')
+        const { lastInsertRowid: id } = this.#statement(
+          'INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)'
+        )
           .run(topic, ...place, priority, ttrMs, delayMs, uniqueId)
         this.#statement('INSERT INTO {bodies} (id, body) VALUES (?, ?)').run(id, body)
         return Number(id)
@@ -128,11 +146,15 @@ export class SQLiteStorage implements JobStorage {
       const now = this.#now()
       const first = topics.flatMap(topic => this.#first(topic, 'ready', count))
       if (topics.length > 1) first.sort((a, b) => a.rank - b.rank || a.id - b.id)
-      return first.slice(0, count).map(({ id }) => this.#stored(this.#statement(`
+      return first.slice(0, count).map(({ id }) =>
+        this.#stored(
+          this.#statement(`
         UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
           crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
         WHERE id = ? RETURNING *
-      `).get(now, token, id) as unknown as Row))
+      `).get(now, token, id) as unknown as Row
+        )
+      )
     })
   }
 
@@ -148,7 +170,11 @@ export class SQLiteStorage implements JobStorage {
       }
       const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
       const priority = outcome.priority ?? null
-      const [state, rank, ...ranks] = outcome.to === 'buried' ? ['buried', '0'] : delayMs > 0 ? ['delayed', '?', now + delayMs] : ['ready', 'coalesce(?, priority)', priority]
+      const [state, rank, ...ranks] = outcome.to === 'buried'
+        ? ['buried', '0']
+        : delayMs > 0
+        ? ['delayed', '?', now + delayMs]
+        : ['ready', 'coalesce(?, priority)', priority]
       return this.#statement(`
         UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?, token = NULL,
           attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
@@ -161,7 +187,9 @@ export class SQLiteStorage implements JobStorage {
   async extend ({ id }: JobKey, token: string): Promise<boolean> {
     return await this.#transact(() => {
       const now = this.#now()
-      return this.#statement("UPDATE {jobs} SET rank = ? + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?").run(now, id, token, now).changes === 1
+      return this.#statement(
+        "UPDATE {jobs} SET rank = ? + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?"
+      ).run(now, id, token, now).changes === 1
     })
   }
 
@@ -172,7 +200,9 @@ export class SQLiteStorage implements JobStorage {
         UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved')
         WHERE id IN (SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank LIMIT ${sweepJobsMax})
       `).run(now)
-      const { next } = this.#statement(`SELECT min(rank) AS next FROM {jobs} WHERE ${hasDeadline}`).get() as { next: number | null }
+      const { next } = this.#statement(`SELECT min(rank) AS next FROM {jobs} WHERE ${hasDeadline}`).get() as {
+        next: number | null
+      }
       return next === null ? Infinity : Math.max(0, next - now)
     })
   }
@@ -192,7 +222,8 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => {
       const counts = new Map<string, Record<JobState, number>>()
       const where = topic === undefined ? '' : 'WHERE topic = ?'
-      const rows = this.#statement(`SELECT topic, state, count(*) AS count FROM {jobs} ${where} GROUP BY topic, state`).all(...topic === undefined ? [] : [topic])
+      const rows = this.#statement(`SELECT topic, state, count(*) AS count FROM {jobs} ${where} GROUP BY topic, state`)
+        .all(...topic === undefined ? [] : [topic])
       for (const row of rows) {
         const { topic, state, count } = row as { topic: string, state: JobState, count: number }
         if (!counts.has(topic)) counts.set(topic, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
@@ -203,12 +234,18 @@ export class SQLiteStorage implements JobStorage {
   }
 
   #usedBytes (): number {
-    const { bytes } = this.#statement('SELECT (page_count - freelist_count) * page_size AS bytes FROM pragma_page_count, pragma_freelist_count, pragma_page_size').get() as { bytes: number }
+    const { bytes } = this.#statement(
+      'SELECT (page_count - freelist_count) * page_size AS bytes FROM pragma_page_count, pragma_freelist_count, pragma_page_size'
+    ).get() as { bytes: number }
     return bytes
   }
 
   #first (topic: string, state: JobState, count: number): Row[] {
-    return this.#statement('SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id LIMIT ?').all(topic, state, count) as unknown as Row[]
+    return this.#statement('SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id LIMIT ?').all(
+      topic,
+      state,
+      count
+    ) as unknown as Row[]
   }
 
   #stored ({ id, topic, priority, ttr_ms: ttrMs, attempts, crashes }: Row): StoredJob {
@@ -225,7 +262,9 @@ export class SQLiteStorage implements JobStorage {
   /** Within a transaction. If the clock was put back, nothing waits longer than its delay or its TTR from now on. */
   #now (): number {
     const now = this.#clock.wallMs()
-    if (now < this.#latestMs) this.#statement(`UPDATE {jobs} SET rank = ? + wait_ms WHERE ${hasDeadline} AND rank > ? + wait_ms`).run(now, now)
+    if (now < this.#latestMs) {
+      this.#statement(`UPDATE {jobs} SET rank = ? + wait_ms WHERE ${hasDeadline} AND rank > ? + wait_ms`).run(now, now)
+    }
     this.#latestMs = now
     return now
   }
@@ -289,7 +328,7 @@ export class SQLiteStorage implements JobStorage {
   /** Runs a statement, and tries again while another process writes. */
   async #whenFree (sql: string): Promise<void> {
     const endMs = systemClock.monotonicMs() + this.#timeoutMs
-    for (let failures = 1; ; failures++) {
+    for (let failures = 1;; failures++) {
       if (this.#database === undefined) throw new RingMQError('CLOSED', `${this.#path} is closed`)
       try {
         return this.#database.exec(sql)
@@ -322,6 +361,13 @@ const isRefusal = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqlite
 
 function failure (error: unknown, path: string): RingMQError {
   if (error instanceof RingMQError) return error
-  const [code, canRetry] = codeOf(error) === sqliteBusy ? ['UNAVAILABLE', true] as const : codeOf(error) === sqliteFull ? ['QUEUE_FULL', true] as const : ['STORAGE_FAILED', false] as const
-  return new RingMQError(code, `${path}: ${error instanceof Error ? error.message : String(error)}`, { canRetry, cause: error })
+  const [code, canRetry] = codeOf(error) === sqliteBusy
+    ? ['UNAVAILABLE', true] as const
+    : codeOf(error) === sqliteFull
+    ? ['QUEUE_FULL', true] as const
+    : ['STORAGE_FAILED', false] as const
+  return new RingMQError(code, `${path}: ${error instanceof Error ? error.message : String(error)}`, {
+    canRetry,
+    cause: error
+  })
 }

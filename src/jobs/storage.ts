@@ -74,9 +74,9 @@ export interface SeenJob extends StoredJob {
  * `postpone` gives the attempt of the reservation back. It has no effect on a job that is not reserved.
  */
 export type Outcome =
-  | { readonly to: 'deleted' }
-  | { readonly to: 'buried', readonly priority?: number | undefined }
-  | {
+  { readonly to: 'deleted' } |
+  { readonly to: 'buried', readonly priority?: number | undefined } |
+  {
     readonly to: 'ready'
     readonly delayMs: number
     readonly priority?: number | undefined
@@ -98,16 +98,16 @@ export interface JobStorage {
    *
    * @throws RingMQError  it cannot be used
    */
-  open (): Promise<void>
+  open(): Promise<void>
   /** Ends it promptly. Calls are still in flight only if the timeout of a stop is over, and they may then fail. */
-  close (): Promise<void>
+  close(): Promise<void>
 
   /**
    * Stores jobs. All of one topic are put, or none; of more than 16 MiB, a call that fails may have put some.
    *
    * @returns their ids, in the same order; of a job that was there before, its id
    */
-  put (jobs: readonly NewJob[]): Promise<number[]>
+  put(jobs: readonly NewJob[]): Promise<number[]>
   /**
    * Reserves up to `count` ready jobs of these topics: the smallest priority first, then the smallest id. Each has its own TTR. Of many or large ones
    * there can be fewer, but not none.
@@ -115,33 +115,33 @@ export interface JobStorage {
    * @param token    a new one for each call: with the id it names the reservation
    * @param waiting  where claims can wait: there is no answer without a job until this is aborted
    */
-  claim (topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]>
+  claim(topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]>
   /**
    * Ends a reservation, or moves a job that nobody has.
    *
    * @param token    of the reservation; undefined: the job must not be reserved
    * @returns        false, and nothing has changed: the reservation is over, or the job is reserved or gone
    */
-  finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean>
+  finish(job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean>
   /** Gives a reservation its whole TTR again, from now on. @returns false: it is over */
-  extend (job: JobKey, token: string): Promise<boolean>
+  extend(job: JobKey, token: string): Promise<boolean>
   /**
    * Makes the jobs of these topics ready whose delay or TTR is over, at most `sweepJobsMax` in one call.
    * A TTR that is over counts as a crash.
    *
    * @returns milliseconds until there is more to do; 0: call again; Infinity: nothing waits for its time
    */
-  sweep (topics: readonly string[]): Promise<number>
+  sweep(topics: readonly string[]): Promise<number>
 
   /** Returns a job by its id; undefined if there is none. */
-  find (id: number): Promise<SeenJob | undefined>
+  find(id: number): Promise<SeenJob | undefined>
   /**
    * Returns the jobs that leave this state first: ready ones in the order of claims, others by their time, buried ones by id or by when they were
    * buried. There can be fewer than there are, but not none.
    */
-  first (topic: string, state: JobState, count: number): Promise<SeenJob[]>
+  first(topic: string, state: JobState, count: number): Promise<SeenJob[]>
   /** Counts the jobs of each topic that has some, or of one if it has any. */
-  counts (topic?: string): Promise<Map<string, JobCounts>>
+  counts(topic?: string): Promise<Map<string, JobCounts>>
 }
 
 /** A sweep blocks the others who use the storage. */

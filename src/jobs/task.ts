@@ -18,9 +18,9 @@ import type { Outcome } from './storage.ts'
 /** Turns values into the bodies of jobs, and back. */
 export interface Serializer<T> {
   /** Returns the body of the job for a value. */
-  serialize (value: T): string | Uint8Array
+  serialize(value: T): string | Uint8Array
   /** Returns the value that a job was put for. */
-  deserialize (body: Buffer): T
+  deserialize(body: Buffer): T
 }
 
 /** What a handler gets besides its value. */
@@ -66,7 +66,15 @@ export interface TaskOptions<T> {
 }
 
 const optionNames = [
-  'topic', 'handler', 'serializer', 'concurrency', 'retries', 'crashRetries', 'backOff', 'timeout', 'onError'
+  'topic',
+  'handler',
+  'serializer',
+  'concurrency',
+  'retries',
+  'crashRetries',
+  'backOff',
+  'timeout',
+  'onError'
 ] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
 const usualRetries = 3
 const backOffMsMax = 3_600_000
@@ -108,7 +116,8 @@ export class Task<T> {
   constructor (queue: JobQueue, options: TaskOptions<T>) {
     if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
     checkOptions(options, optionNames)
-    const { topic, handler, serializer = json, concurrency = 1, retries = usualRetries, onError = print } = options ?? {}
+    const { topic, handler, serializer = json, concurrency = 1, retries = usualRetries, onError = print } = options ??
+      {}
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
     this.#queue = queue

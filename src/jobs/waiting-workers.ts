@@ -87,11 +87,20 @@ export class WaitingWorkers {
   async wait (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
     const { timeoutMs, signal, awaitsClaim = false } = options
     signal?.throwIfAborted()
-    if (this.#count >= workersMax) throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve wait already`, { canRetry: true })
+    if (this.#count >= workersMax) {
+      throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve wait already`, { canRetry: true })
+    }
     const { promise, resolve, reject } = Promise.withResolvers<Job[]>()
     const group = JSON.stringify(topics)
     const worker: Worker = {
-      topics, group, count, resolve, reject, end: undefined, isAskedFor: true, cancelLeaving: undefined
+      topics,
+      group,
+      count,
+      resolve,
+      reject,
+      end: undefined,
+      isAskedFor: true,
+      cancelLeaving: undefined
     }
     const line = this.#lineOf(group)
     line.workers.add(worker)
@@ -113,7 +122,7 @@ export class WaitingWorkers {
   /** There may be a job now, or one that is due sooner. */
   wake (): void {
     // A claim that waits learns it from the storage.
-    if (this.#storage.canWait !== true) for (const line of this.#lines.values()) this.#wake(line)
+    if (this.#storage.canWait !== true) { for (const line of this.#lines.values()) this.#wake(line) }
   }
 
   /** Ends all waits, and resolves when the storage is no longer asked. */
@@ -126,7 +135,19 @@ export class WaitingWorkers {
   #lineOf (group: string): Line {
     const name = this.#storage.canWait === true ? group : ''
     let line = this.#lines.get(name)
-    if (line === undefined) this.#lines.set(name, line = { name, workers: new Set(), cancelTimer: undefined, asking: undefined, mustAskAgain: false, waking: undefined })
+    if (line === undefined) {
+      this.#lines.set(
+        name,
+        line = {
+          name,
+          workers: new Set(),
+          cancelTimer: undefined,
+          asking: undefined,
+          mustAskAgain: false,
+          waking: undefined
+        }
+      )
+    }
     return line
   }
 
@@ -200,7 +221,10 @@ export class WaitingWorkers {
     const token = `${this.#life}-${++this.#claims}`
     try {
       const wanted = workers.reduce((sum, { count }) => sum + count, 0)
-      const found = (await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, line.waking?.signal)).map(job => ({ ...job, token }))
+      const found =
+        (await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, line.waking?.signal)).map(
+          job => ({ ...job, token })
+        )
       const mayHaveMore = found.length === claimJobsMax
       if (mayHaveMore) line.mustAskAgain = true
       for (const job of found) this.#onReserved(job)

@@ -61,12 +61,20 @@ async function findAborted (disk: Disk, directory: string, base: Offset): Promis
       const first = open.get(producerId)
       if (isMarker(bytes, at)) {
         const { isCommit } = markerOf(bytes.subarray(at, at + batchBytesOf(bytes, at)))
-        if (!isCommit && (first !== undefined || !isBehind)) ranges.add({ producerId, first: first ?? offset, marker: offset })
+        if (!isCommit && (first !== undefined || !isBehind)) {
+          ranges.add({ producerId, first: first ?? offset, marker: offset })
+        }
         open.delete(producerId)
       } else if (first === undefined && !isBehind) open.set(producerId, offset)
       return !isBehind || open.size > 0
     })
   }
-  if (open.size > 0) throw new Error(`${segmentPath(directory, base, 'aborted')} is missing or damaged, and the log does not say how all transactions ended`)
+  if (open.size > 0) {
+    throw new Error(
+      `${
+        segmentPath(directory, base, 'aborted')
+      } is missing or damaged, and the log does not say how all transactions ended`
+    )
+  }
   return ranges
 }

@@ -55,7 +55,11 @@ export class AbortedRanges {
    * @param end  exclusive
    * @param max  with more of them, `end` in the answer is lower: the first one that was left out begins there. Those that begin at `start` or before are always in it
    */
-  touching (start: number, end: number, max: number): { readonly ranges: readonly AbortedRange[], readonly end: number } {
+  touching (
+    start: number,
+    end: number,
+    max: number
+  ): { readonly ranges: readonly AbortedRange[], readonly end: number } {
     const ranges: AbortedRange[] = []
     for (const { numbers, reach } of this.#pages) {
       if (numbers[1]! >= end) break

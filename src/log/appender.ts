@@ -71,7 +71,14 @@ export class Appender implements BlockHolder {
   }
 
   /** Copies the batch to the end, stamped with its offset and term. `position` is where it will stand in the segment's file. */
-  append (batch: Uint8Array, segmentBase: Offset, position: number, baseOffset: Offset, term: Term, endOffset: Offset): void {
+  append (
+    batch: Uint8Array,
+    segmentBase: Offset,
+    position: number,
+    baseOffset: Offset,
+    term: Term,
+    endOffset: Offset
+  ): void {
     let block = this.#last
     const bytes = batch.length
     let room = block === undefined || block.segmentBase !== segmentBase ? 0 : block.bytes.length - block.used
@@ -167,7 +174,12 @@ export class Appender implements BlockHolder {
       this.#pool.give(block)
       block = next
     }
-    this.#first = this.#last = this.#pending = this.#hintBlock = this.#gatherBlock = undefined
+    this.#first =
+      this.#last =
+      this.#pending =
+      this.#hintBlock =
+      this.#gatherBlock =
+        undefined
     this.#blocks = 0
   }
 
@@ -180,7 +192,13 @@ export class Appender implements BlockHolder {
    * @param always       also when it is less than a read of the file would give
    * @param visibleOnly  from the first visible batch on, up to the next hidden one
    */
-  read (offset: Offset, endOffset: Offset, maxBytes: number, always: boolean, visibleOnly: boolean): Uint8Array | undefined {
+  read (
+    offset: Offset,
+    endOffset: Offset,
+    maxBytes: number,
+    always: boolean,
+    visibleOnly: boolean
+  ): Uint8Array | undefined {
     let block: Block | undefined
     let at: number
     if (offset === this.#hintOffset && this.#hintBlock !== undefined && this.#hintAt < this.#hintBlock.wholeEnd) {
@@ -199,7 +217,9 @@ export class Appender implements BlockHolder {
       while (at < wholeEnd && isHidden(bytes, at)) at += batchBytesOf(bytes, at)
       if (at >= wholeEnd || baseOffsetOf(bytes, at) >= endOffset) return undefined
       let next = at
-      for (; next < wholeEnd && !isHidden(bytes, next); next += batchBytesOf(bytes, next)) wholeEndOffset = nextOffsetOf(bytes, next)
+      for (; next < wholeEnd && !isHidden(bytes, next); next += batchBytesOf(bytes, next)) {
+        wholeEndOffset = nextOffsetOf(bytes, next)
+      }
       wholeEnd = next
     }
     let end = wholeEnd
@@ -226,14 +246,21 @@ export class Appender implements BlockHolder {
    * @param endOffset  exclusive; the end of a batch, above `offset`
    * @param bytesMax   at most so many, but always one whole batch
    */
-  gather (offset: Offset, endOffset: Offset, bytesMax: number, into: Uint8Array[]): { readonly bytes: number, readonly endOffset: Offset } | undefined {
+  gather (
+    offset: Offset,
+    endOffset: Offset,
+    bytesMax: number,
+    into: Uint8Array[]
+  ): { readonly bytes: number, readonly endOffset: Offset } | undefined {
     let block: Block | undefined
     let at = 0
     if (offset === this.#gatherOffset && this.#gatherBlock !== undefined) {
       block = this.#gatherBlock
       at = this.#gatherAt
     } else {
-      for (let next = this.#first; next !== undefined && next.firstOffset <= offset; next = next.next) if (next.firstOffset >= 0) block = next
+      for (let next = this.#first; next !== undefined && next.firstOffset <= offset; next = next.next) {
+        if (next.firstOffset >= 0) block = next
+      }
       if (block === undefined) return undefined
       at = block.firstAt
       while (at < block.used && nextOffsetOf(block.bytes, at) <= offset) at += batchBytesOf(block.bytes, at)
@@ -298,7 +325,7 @@ export class Appender implements BlockHolder {
 
   #appendSpread (first: Block, batch: Uint8Array, segmentBase: Offset): void {
     let block = first
-    for (let at = 0; ;) {
+    for (let at = 0;;) {
       const piece = Math.min(batch.length - at, block.bytes.length - block.used)
       block.bytes.set(batch.subarray(at, at + piece), block.used)
       block.used += piece

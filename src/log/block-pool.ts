@@ -15,7 +15,7 @@ import { assert } from '../base/assert.ts'
 
 export interface BlockHolder {
   /** The pool takes the holder's oldest block away: it must forget it. */
-  blockLost (block: Block): void
+  blockLost(block: Block): void
 }
 
 export class Block {
@@ -93,7 +93,11 @@ export class BlockPool {
     // One made when all were pinned or lent is not kept once they are not.
     if (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
     block.used = 0
-    block.firstAt = block.firstOffset = block.wholeEnd = block.wholeEndOffset = -1
+    block.firstAt =
+      block.firstOffset =
+      block.wholeEnd =
+      block.wholeEndOffset =
+        -1
     block.hasHidden = false
     block.next = undefined
     block.lentIn = -1

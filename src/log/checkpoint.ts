@@ -80,9 +80,18 @@ export class Checkpoint {
     view.setUint32(0, magic)
     view.setUint32(4, formatVersion)
     const fields = [
-      sequence, state.durable.offset, state.durable.segmentBase, state.durable.segmentSize,
-      state.written.offset, state.written.segmentBase, state.written.segmentSize, state.highWatermark, state.logStartOffset,
-      state.maxTimestamp, state.maxTimestampOffset, state.indexEntries
+      sequence,
+      state.durable.offset,
+      state.durable.segmentBase,
+      state.durable.segmentSize,
+      state.written.offset,
+      state.written.segmentBase,
+      state.written.segmentSize,
+      state.highWatermark,
+      state.logStartOffset,
+      state.maxTimestamp,
+      state.maxTimestampOffset,
+      state.indexEntries
     ]
     fields.forEach((field, index) => view.setFloat64(8 + index * 8, field))
     view.setUint32(104, this.#boot)
@@ -143,12 +152,21 @@ export interface FoundCheckpoint {
 }
 
 /** Returns the newest sound checkpoint; undefined if there is none. */
-export async function readCheckpoint (disk: Disk, directory: string, boot: number): Promise<FoundCheckpoint | undefined> {
+export async function readCheckpoint (
+  disk: Disk,
+  directory: string,
+  boot: number
+): Promise<FoundCheckpoint | undefined> {
   const bytes = await readWhole(disk, checkpointPath(directory))
   if (bytes === undefined) return undefined
   const slots = [readSlot(bytes.subarray(0, slotBytes)), readSlot(bytes.subarray(slotBytes))]
   const newest = slots.reduce((best, slot) => (slot?.sequence ?? 0) > (best?.sequence ?? 0) ? slot : best, undefined)
   if (newest === undefined) return undefined
   const sameBoot = boot !== 0 && newest.boot === boot
-  return { state: newest.state, sequence: newest.sequence, trusted: sameBoot ? newest.state.written : newest.state.durable, sameBoot }
+  return {
+    state: newest.state,
+    sequence: newest.sequence,
+    trusted: sameBoot ? newest.state.written : newest.state.durable,
+    sameBoot
+  }
 }

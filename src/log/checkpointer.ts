@@ -35,7 +35,12 @@ export class Checkpointer {
     // As of the same moment as the state: the log may be cut while an earlier checkpoint is written.
     const terms = version === this.#epochsSaved ? undefined : epochs.encode()
     const saved = this.#last.then(async () => {
-      const write = (): Promise<void> => this.#checkpoint.write({ ...state, ordered: state.ordered && !this.#relaxed, logStartOffset: this.#logStartOffset }, sync)
+      const write = (): Promise<void> =>
+        this.#checkpoint.write({
+          ...state,
+          ordered: state.ordered && !this.#relaxed,
+          logStartOffset: this.#logStartOffset
+        }, sync)
       const claimsLess = this.saved !== undefined && state.written.offset < this.saved.written.offset
       if (claimsLess) await write()
       if (terms !== undefined && version !== this.#epochsSaved) {

@@ -61,14 +61,18 @@ export class GroupWriter {
     const parts = this.#appender.takeGroup()
     const { groupEndOffset, groupEndPosition } = this.#appender
     this.end = {
-      offset: groupEndOffset < 0 ? logEndOffset : groupEndOffset as Offset, segmentBase: segment.base, segmentSize: groupEndPosition
+      offset: groupEndOffset < 0 ? logEndOffset : groupEndOffset as Offset,
+      segmentBase: segment.base,
+      segmentSize: groupEndPosition
     }
     this.bytes = groupEndPosition - position
     this.synced = sync
     const startMs = this.#startMs = this.#clock.monotonicMs()
     if (sync) {
       const isLast = groupEndPosition === segment.size
-      if (isLast && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) this.#addZeros(segment, parts, config)
+      if (isLast && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) {
+        this.#addZeros(segment, parts, config)
+      }
       this.#inFlight = true
       segment.file!.write(parts, position, true, this.#onWritten)
       return
@@ -98,7 +102,11 @@ export class GroupWriter {
 
   /** Resolves when no write is in flight. */
   async settled (): Promise<void> {
-    if (this.#inFlight) await new Promise<void>(resolve => { this.#settled = resolve })
+    if (this.#inFlight) {
+      await new Promise<void>(resolve => {
+        this.#settled = resolve
+      })
+    }
   }
 
   /** A new segment takes the writes: its zeros begin small again. */

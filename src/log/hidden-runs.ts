@@ -36,7 +36,9 @@ export class HiddenRuns {
   /** Returns the end of the last visible batch below `endOffset`, which is the end of a batch; `endOffset` if that is not known. */
   visibleEnd (endOffset: Offset): Offset {
     const runs = this.#runs
-    for (let i = runs.length - 2; i >= 0 && runs[i + 1]! >= endOffset; i -= 2) if (runs[i]! < endOffset) return runs[i] as Offset
+    for (let i = runs.length - 2; i >= 0 && runs[i + 1]! >= endOffset; i -= 2) {
+      if (runs[i]! < endOffset) return runs[i] as Offset
+    }
     return endOffset
   }
 }

@@ -16,7 +16,15 @@ import { type LogRestart, noteRestart, removeAllSegments, restartDone } from './
 import type { StateSnapshots } from './state-snapshots.ts'
 import type { RecoveredLog } from './recovery.ts'
 import {
-  appendIndexes, copyFile, cutFile, cutIndexes, findBatch, loadIndexes, openSegment, removeSegments, saveIndexes
+  appendIndexes,
+  copyFile,
+  cutFile,
+  cutIndexes,
+  findBatch,
+  loadIndexes,
+  openSegment,
+  removeSegments,
+  saveIndexes
 } from './segment-files.ts'
 import { Segment, segmentPath } from './segment.ts'
 
@@ -71,7 +79,14 @@ export class LogFiles {
   #begun: Segment | undefined
 
   constructor (
-    directory: string, disk: Disk, clock: Clock, flush: FlushMode, recovered: RecoveredLog, checkpoints: Checkpointer, snapshots: StateSnapshots, rows: StateSnapshots,
+    directory: string,
+    disk: Disk,
+    clock: Clock,
+    flush: FlushMode,
+    recovered: RecoveredLog,
+    checkpoints: Checkpointer,
+    snapshots: StateSnapshots,
+    rows: StateSnapshots,
     keptFrom = () => Infinity
   ) {
     this.#keptFrom = keptFrom
@@ -89,7 +104,10 @@ export class LogFiles {
     this.synced = this.written
     this.startOffset = this.#startSaved = recovered.logStartOffset
     // What lies below the start was committed, whatever became of the checkpoint.
-    this.highWatermark = Math.max(this.startOffset, Math.min(recovered.checkpoint?.state.highWatermark ?? 0, recovered.logEndOffset)) as Offset
+    this.highWatermark = Math.max(
+      this.startOffset,
+      Math.min(recovered.checkpoint?.state.highWatermark ?? 0, recovered.logEndOffset)
+    ) as Offset
   }
 
   /** All that is written is on disk. */
@@ -136,7 +154,9 @@ export class LogFiles {
     const segment = this.writing
     const { indexEntries } = this.state()
     try {
-      if (indexEntries - segment.indexSaved >= indexEntriesUnsavedMax) await appendIndexes(this.#disk, this.directory, segment, indexEntries)
+      if (indexEntries - segment.indexSaved >= indexEntriesUnsavedMax) {
+        await appendIndexes(this.#disk, this.directory, segment, indexEntries)
+      }
       if (states !== undefined) await this.#snapshots.save(states.offset, states.bytes)
       if (states !== undefined) this.snapshotLacksSpace = false
     } catch (error) {
@@ -246,7 +266,9 @@ export class LogFiles {
     const { file } = segment
     segment.file = undefined
     // One that cannot be closed must not keep all later ones from being closed.
-    await file?.close().catch((error: unknown) => { this.failure = error })
+    await file?.close().catch((error: unknown) => {
+      this.failure = error
+    })
     if (segment.indexSaved === segment.index?.count) segment.close(segment.size)
   }
 
@@ -441,7 +463,8 @@ export class LogFiles {
       }
       if (segment.index!.count > segment.indexSaved) await saveIndexes(this.#disk, this.directory, segment)
       // Two are kept: one that may be cut must not push out the last one that cannot.
-      const lastsLong = this.written.offset <= this.highWatermark || (this.#snapshots.offsets.at(-1) ?? 0) <= this.highWatermark
+      const lastsLong = this.written.offset <= this.highWatermark ||
+        (this.#snapshots.offsets.at(-1) ?? 0) <= this.highWatermark
       if (states !== undefined && lastsLong) await this.#snapshots.save(this.written.offset, states)
       await this.saveState()
     }

@@ -35,6 +35,8 @@ export class LogJobs {
 
   /** Resolves when all work has ended, or all but the exclusive, which asks this before it touches the files. */
   async settled (which: 'all' | 'others'): Promise<void> {
-    await Promise.all([...this.#underWay].filter(([job]) => which === 'all' || !exclusiveJobs.has(job)).map(([, work]) => work))
+    await Promise.all(
+      [...this.#underWay].filter(([job]) => which === 'all' || !exclusiveJobs.has(job)).map(([, work]) => work)
+    )
   }
 }

@@ -6,21 +6,21 @@ export type LogRefusal = 'full' | 'sync-failed' | 'truncating' | 'broken' | 'clo
 
 /** What a completion meant for the log's owner. */
 export type LogEvent =
-  | 'none'
+  'none' |
   /** `durableEndOffset` moved. */
-  | 'durable'
+  'durable' |
   /** A new segment takes writes: a good moment for a producer snapshot. */
-  | 'rolled'
+  'rolled' |
   /** Batches that were never durable are gone: `logEndOffset` fell, appends are refused (see `refusal`), their writers must be told. Also instead of 'truncated'. */
-  | 'cut'
+  'cut' |
   /** Appends are accepted again. */
-  | 'ready'
+  'ready' |
   /** The log cannot help itself (`failure` says why): close it and open it anew, or quarantine it. */
-  | 'broken'
+  'broken' |
   /** `logStartOffset` moved and is durable. */
-  | 'start-moved'
+  'start-moved' |
   /** The truncation, or the restart, that was asked for is done. */
-  | 'truncated'
+  'truncated'
 
 export interface LogMessage extends Message {
   readonly kind: `log-${string}`
@@ -40,7 +40,31 @@ export interface LogJobDone extends LogMessage {
 }
 
 /** Work besides group writes. Those that need the files for themselves are exclusive: no group is written meanwhile. */
-export type JobName = 'roll' | 'sync-first' | 'sync-group' | 'clear' | 'repair' | 'truncate' | 'restart' | 'sync' | 'relax' | 'checkpoint' | 'probe-space' | 'move-start' | 'remove' | 'retention' | 'rows' | 'aborted'
+export type JobName =
+  'roll' |
+  'sync-first' |
+  'sync-group' |
+  'clear' |
+  'repair' |
+  'truncate' |
+  'restart' |
+  'sync' |
+  'relax' |
+  'checkpoint' |
+  'probe-space' |
+  'move-start' |
+  'remove' |
+  'retention' |
+  'rows' |
+  'aborted'
 
 /** These need the files for themselves: no group is written meanwhile. */
-export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>(['roll', 'sync-first', 'sync-group', 'clear', 'repair', 'truncate', 'restart'])
+export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
+  'roll',
+  'sync-first',
+  'sync-group',
+  'clear',
+  'repair',
+  'truncate',
+  'restart'
+])

@@ -34,20 +34,21 @@ export interface LogOptions {
 }
 
 export type OpenedLog =
-  | {
+  {
     readonly state: 'ready'
     readonly log: Log
     /** It was not written under `always` all the time: a loss of power may have taken what was acknowledged. */
     readonly relaxed: boolean
     readonly scannedBytes: number
     readonly cutBytes: number
-  }
+  } |
   /** Must not be served: see {@link LogDamage}. */
-  | { readonly state: 'damaged', readonly damage: LogDamage }
+  { readonly state: 'damaged', readonly damage: LogDamage }
 
 /** @throws on failing I/O; damage is not an error but an answer */
 export async function openFiles (
-  options: LogOptions, replay?: LogReplay
+  options: LogOptions,
+  replay?: LogReplay
 ): Promise<{ readonly files: LogFiles, readonly recovered: RecoveredLog } | { readonly damage: LogDamage }> {
   const { disk, directory, config } = options
   const boot = bootHash(options.bootId)
@@ -66,7 +67,17 @@ export async function openFiles (
   const snapshots = await StateSnapshots.open(disk, directory, logEndOffset)
   const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows')
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0)
-  const files = new LogFiles(directory, disk, options.clock, config.flush, recovered, checkpoints, snapshots, rows, options.keptFrom)
+  const files = new LogFiles(
+    directory,
+    disk,
+    options.clock,
+    config.flush,
+    recovered,
+    checkpoints,
+    snapshots,
+    rows,
+    options.keptFrom
+  )
   await openSegment(disk, directory, files.writing)
   // What was written before this start may not be synced (`os`, or a kill between write and sync): from here on it is.
   await syncSegments(disk, directory, segments, checkpoint?.state.durable, logEndOffset)

@@ -35,7 +35,11 @@ function restartPath (directory: string): string {
   return join(directory, restartName)
 }
 
-export async function noteRestart (disk: Disk, directory: string, { offset, previousTerm, states }: LogRestart): Promise<void> {
+export async function noteRestart (
+  disk: Disk,
+  directory: string,
+  { offset, previousTerm, states }: LogRestart
+): Promise<void> {
   const bytes = new Uint8Array(fixedBytes + states.length)
   const view = new DataView(bytes.buffer)
   view.setFloat64(0, offset)
@@ -49,7 +53,11 @@ async function notedRestart (disk: Disk, directory: string): Promise<LogRestart 
   const bytes = await readChecked(disk, restartPath(directory), formatVersion)
   if (bytes === undefined) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  return { offset: view.getFloat64(0) as Offset, previousTerm: view.getUint32(8) as Term, states: bytes.subarray(fixedBytes) }
+  return {
+    offset: view.getFloat64(0) as Offset,
+    previousTerm: view.getUint32(8) as Term,
+    states: bytes.subarray(fixedBytes)
+  }
 }
 
 /** The log stands as it was noted: from here on it may take batches. */
@@ -61,7 +69,9 @@ export async function restartDone (disk: Disk, directory: string): Promise<void>
 /** Removes the files of all segments, those that a failed roll left too, and what says where in them pending messages are. */
 export async function removeAllSegments (disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
-    if (['log', 'index', 'timeindex', 'aborted', 'rows'].some(ending => offsetOfName(name, ending) !== undefined)) await disk.remove(join(directory, name))
+    if (['log', 'index', 'timeindex', 'aborted', 'rows'].some(ending => offsetOfName(name, ending) !== undefined)) {
+      await disk.remove(join(directory, name))
+    }
   }
   await disk.syncFolder(directory)
 }
@@ -81,9 +91,21 @@ export async function finishRestart (disk: Disk, directory: string, boot: number
   epochs.restart(previousTerm, offset)
   const end = { offset, segmentBase: offset, segmentSize: 0 }
   const state: CheckpointState = {
-    durable: end, written: end, highWatermark: offset, logStartOffset: offset, ordered: true, maxTimestamp: -1, maxTimestampOffset: offset, indexEntries: 0
+    durable: end,
+    written: end,
+    highWatermark: offset,
+    logStartOffset: offset,
+    ordered: true,
+    maxTimestamp: -1,
+    maxTimestampOffset: offset,
+    indexEntries: 0
   }
-  const checkpoints = new Checkpointer(disk, directory, boot, (await readCheckpoint(disk, directory, boot))?.sequence ?? 0)
+  const checkpoints = new Checkpointer(
+    disk,
+    directory,
+    boot,
+    (await readCheckpoint(disk, directory, boot))?.sequence ?? 0
+  )
   await checkpoints.save(state, epochs, true)
   await checkpoints.close()
   await restartDone(disk, directory)

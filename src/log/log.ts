@@ -21,7 +21,14 @@ import { HiddenRuns } from './hidden-runs.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogFiles, ProducerStates } from './log-files.ts'
 import { LogJobs, type Work } from './log-jobs.ts'
-import { exclusiveJobs, type JobName, type LogEvent, type LogJobDone, type LogMessage, type LogRefusal } from './log-message.ts'
+import {
+  exclusiveJobs,
+  type JobName,
+  type LogEvent,
+  type LogJobDone,
+  type LogMessage,
+  type LogRefusal
+} from './log-message.ts'
 import { type LogOptions, type OpenedLog, openFiles } from './log-opening.ts'
 import type { LogRestart } from './log-restart.ts'
 import { LogStart } from './log-start.ts'
@@ -88,35 +95,61 @@ export class Log extends ReadableLog implements Effect {
     if ('damage' in opened) return { state: 'damaged', damage: opened.damage }
     const { files, recovered } = opened
     const log = new Log(options, files, recovered.logStartOffset)
-    return { state: 'ready', log, relaxed: recovered.checkpoint?.state.ordered === false, scannedBytes: recovered.scannedBytes, cutBytes: recovered.cutBytes }
+    return {
+      state: 'ready',
+      log,
+      relaxed: recovered.checkpoint?.state.ordered === false,
+      scannedBytes: recovered.scannedBytes,
+      cutBytes: recovered.cutBytes
+    }
   }
 
-  get logStartOffset (): Offset { return this.#start.offset }
+  get logStartOffset (): Offset {
+    return this.#start.offset
+  }
 
   /** Where it is to start as soon as that is durable. A log that is cut before that forgets what lay behind its end. */
-  get wantedStartOffset (): Offset { return this.#files.startOffset }
+  get wantedStartOffset (): Offset {
+    return this.#files.startOffset
+  }
 
   /** The next offset; includes what is not yet written. */
-  get logEndOffset (): Offset { return this.#logEndOffset }
+  get logEndOffset (): Offset {
+    return this.#logEndOffset
+  }
 
-  visibleEnd (endOffset: Offset): Offset { return this.#hidden.visibleEnd(endOffset) }
+  visibleEnd (endOffset: Offset): Offset {
+    return this.#hidden.visibleEnd(endOffset)
+  }
 
   /** Bytes appended and not yet durable. */
-  get pendingBytes (): number { return this.#pendingBytes }
+  get pendingBytes (): number {
+    return this.#pendingBytes
+  }
 
   /** Ask before every append. */
-  get refusal (): LogRefusal | undefined { return this.#refusal }
+  get refusal (): LogRefusal | undefined {
+    return this.#refusal
+  }
 
   /** Something waits that only {@link maintain} goes on with. */
-  get needsUpkeep (): boolean { return this.#refusal !== undefined || this.#start.isPending }
+  get needsUpkeep (): boolean {
+    return this.#refusal !== undefined || this.#start.isPending
+  }
 
   /** Slow work is under way: a new segment, files that go, a checkpoint. */
-  get isWorking (): boolean { return this.#jobs.areUnderWay }
+  get isWorking (): boolean {
+    return this.#jobs.areUnderWay
+  }
 
   /** The last failure of the disk, for a log line. */
-  get failure (): unknown { return this.#files.failure }
+  get failure (): unknown {
+    return this.#files.failure
+  }
 
-  get config (): LogConfig { return this.#config }
+  get config (): LogConfig {
+    return this.#config
+  }
 
   /** Takes effect at once; only leaving `always` waits for the next {@link maintain}, which first notes that durably. */
   configure (config: LogConfig): void {
@@ -177,7 +210,9 @@ export class Log extends ReadableLog implements Effect {
   endSegment (out: EffectSink): void {
     if (this.#refusal !== undefined) return
     if (this.#active.size > 0) this.#addSegment()
-    if (this.#active !== this.#files.writing && this.#busy === 'no' && !this.#appender.hasPending) this.#startJob('roll', out, () => this.#files.roll())
+    if (this.#active !== this.#files.writing && this.#busy === 'no' && !this.#appender.hasPending) {
+      this.#startJob('roll', out, () => this.#files.roll())
+    }
   }
 
   /** Starts writing what was appended, unless a write is under way (its completion starts the next). */
@@ -259,7 +294,9 @@ export class Log extends ReadableLog implements Effect {
         if (error !== undefined) return this.#break()
         return this.#refusal === 'full' ? 'none' : this.#accept()
       case 'probe-space':
-        return error === undefined && (value as number) >= spaceBytesMin && this.#refusal === 'full' ? this.#accept() : 'none'
+        return error === undefined && (value as number) >= spaceBytesMin && this.#refusal === 'full'
+          ? this.#accept()
+          : 'none'
       case 'restart':
         if (error !== undefined) return this.#break()
         if (value === false) return this.#cut('full', out)
@@ -278,7 +315,9 @@ export class Log extends ReadableLog implements Effect {
         if (error === undefined) this.#files.leftAlways(this.#config.flush)
         return 'none'
       case 'retention':
-        if (error === undefined) this.#removeExpired(this.#retention.expired(this.#config, value as RetentionMoment), out)
+        if (error === undefined) {
+          this.#removeExpired(this.#retention.expired(this.#config, value as RetentionMoment), out)
+        }
         return 'none'
       case 'move-start':
         if (error !== undefined) return 'none'
@@ -383,7 +422,10 @@ export class Log extends ReadableLog implements Effect {
    * Appends are refused until the event 'truncated'; when the disk fails, or is full, before it has begun there is a 'cut' instead.
    */
   restart (restart: LogRestart, out: EffectSink): void {
-    assert(this.#refusal === undefined && restart.offset > this.logStartOffset, 'nothing else is going on, and the start never goes back')
+    assert(
+      this.#refusal === undefined && restart.offset > this.logStartOffset,
+      'nothing else is going on, and the start never goes back'
+    )
     this.#refusal = 'truncating'
     this.#restartWanted = restart
     if (this.#busy === 'no') this.#next(out)
@@ -397,9 +439,13 @@ export class Log extends ReadableLog implements Effect {
     if (this.#refusal === 'broken') return
     const files = this.#files
     this.#start.retry(this.#canSave, out)
-    if (files.leavingAlways && this.#canSave && !this.#jobs.has('relax')) this.#startJob('relax', out, () => files.relax())
+    if (files.leavingAlways && this.#canSave && !this.#jobs.has('relax')) {
+      this.#startJob('relax', out, () => files.relax())
+    }
     const isTime = files.flush === 'interval' && nowMs - this.#lastSyncMs >= this.#config.flushIntervalMs
-    if (this.#refusal === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) this.#startJob('probe-space', out, () => files.freeBytes())
+    if (this.#refusal === 'full' && this.#busy === 'no' && !this.#jobs.has('probe-space')) {
+      this.#startJob('probe-space', out, () => files.freeBytes())
+    }
     const isWanted = mustSync ? files.flush !== 'always' : isTime && this.#refusal !== 'full'
     if (!isWanted || !this.#canSave || files.isSynced || this.#jobs.has('sync')) return
     this.#lastSyncMs = nowMs
@@ -408,7 +454,8 @@ export class Log extends ReadableLog implements Effect {
 
   /** A checkpoint may be written: no work is under way that moves what it would claim. */
   get #canSave (): boolean {
-    return this.#refusal !== 'broken' && !this.#jobs.has('repair') && !this.#jobs.has('truncate') && !this.#jobs.has('restart')
+    return this.#refusal !== 'broken' && !this.#jobs.has('repair') && !this.#jobs.has('truncate') &&
+      !this.#jobs.has('restart')
   }
 
   /**
@@ -433,7 +480,9 @@ export class Log extends ReadableLog implements Effect {
 
   /** Writes what was aborted in closed segments beside them. {@link Segment.hasAborted} tells which have it; after a failure ask again. */
   saveAborted (files: readonly SegmentAborted[], out: EffectSink): void {
-    if (this.#canSave && !this.#jobs.has('aborted')) this.#startJob('aborted', out, () => this.#files.saveAborted(files))
+    if (this.#canSave && !this.#jobs.has('aborted')) {
+      this.#startJob('aborted', out, () => this.#files.saveAborted(files))
+    }
   }
 
   /** As {@link saveRows}, before {@link close}. */
@@ -461,10 +510,19 @@ export class Log extends ReadableLog implements Effect {
     this.#start.release(out)
     const idle = this.#busy === 'no' && this.#refusal === undefined && !this.#appender.hasPending
     if (idle && this.#active.size > 0 && isDue(this.#active, this.#config, wallMs)) this.endSegment(out)
-    this.#removeExpired(this.#retention.look(this.#config, { wallMs, limit: Math.min(limit, this.highWatermark) as Offset, hiddenBytes }, out), out)
+    this.#removeExpired(
+      this.#retention.look(
+        this.#config,
+        { wallMs, limit: Math.min(limit, this.highWatermark) as Offset, hiddenBytes },
+        out
+      ),
+      out
+    )
   }
 
-  #removeExpired (below: Offset | undefined, out: EffectSink): void { if (below !== undefined) this.deleteBefore(below, out) }
+  #removeExpired (below: Offset | undefined, out: EffectSink): void {
+    if (below !== undefined) this.deleteBefore(below, out)
+  }
 
   #startJob (job: JobName, out: EffectSink, work: Work, onError?: unknown): void {
     if (exclusiveJobs.has(job)) this.#busy = 'job'

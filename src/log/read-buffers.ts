@@ -58,7 +58,9 @@ export class ReadBuffers {
     const free = this.#free[sizeClass]?.pop()
     if (free !== undefined) return free
     if (this.#bytes + size > this.#bytesMax) this.#dropFree(this.#bytes + size - this.#bytesMax)
-    if (this.#bytes + size > this.#bytesMax) return { bytes: new Uint8Array(exactly ? wanted : Math.min(wanted, smallBytes)), sizeClass: -1 }
+    if (this.#bytes + size > this.#bytesMax) {
+      return { bytes: new Uint8Array(exactly ? wanted : Math.min(wanted, smallBytes)), sizeClass: -1 }
+    }
     this.#bytes += size
     return { bytes: new Uint8Array(size), sizeClass }
   }

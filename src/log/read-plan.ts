@@ -38,8 +38,14 @@ const hotBytes = 32 << 20
 
 /** Returns where `offset`, which is in the log, is to be read. `memoryPosition`: where what is in `memory` stands in its segment's file. */
 export function planRead (
-  segments: readonly Segment[], offset: Offset, endOffset: Offset, highWatermark: Offset, visibleOnly: boolean,
-  aborted: ReadPlan['aborted'], memory: Uint8Array | undefined, memoryPosition: number
+  segments: readonly Segment[],
+  offset: Offset,
+  endOffset: Offset,
+  highWatermark: Offset,
+  visibleOnly: boolean,
+  aborted: ReadPlan['aborted'],
+  memory: Uint8Array | undefined,
+  memoryPosition: number
 ): ReadPlan {
   const newest = segments.at(-1)!
   const segment = offset >= newest.base ? newest : segmentOf(segments, offset)

@@ -73,7 +73,9 @@ export class ReadThrottle {
     while (this.#waiting.length > 0 && this.#bytes > 0) {
       const { bytesMax, read } = this.#waiting.shift()!
       this.#bytes -= bytesMax
-      read(bytes => { this.#bytes += bytesMax - bytes })
+      read(bytes => {
+        this.#bytes += bytesMax - bytes
+      })
     }
     if (this.#waiting.length === 0) this.#rest()
   }

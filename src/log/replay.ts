@@ -12,15 +12,19 @@ export interface LogReplay {
   /** Asked when the log is made: the state before any batch, kept durably from then on. What the owner would say later may be another. */
   readonly first?: () => Uint8Array
   /** The newest producer snapshot: state up to `offset`, exclusive. Called at most once, first. */
-  snapshot (bytes: Uint8Array, offset: Offset): void
+  snapshot(bytes: Uint8Array, offset: Offset): void
   /** Batches between that snapshot and the first one that is left are gone: what they said is known to nobody here. */
   readonly gap?: () => void
   /** Each batch behind it, in order. */
-  batch (bytes: Uint8Array, position: number): void
+  batch(bytes: Uint8Array, position: number): void
 }
 
 export async function replayLog (
-  disk: Disk, directory: string, segments: readonly Segment[], snapshots: StateSnapshots, replay: LogReplay
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  snapshots: StateSnapshots,
+  replay: LogReplay
 ): Promise<void> {
   const snapshot = await snapshots.newest()
   if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)

@@ -37,7 +37,11 @@ export interface Expired {
 export type OnExpired = (expired: Expired, limits: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>) => void
 
 /** Whether the youngest record of a closed segment is older than `oldestMs`; undefined: its records must tell. */
-function isTooOld ({ maxTimestamp = -1, writtenMs, timesRead }: Segment, oldestMs: number, wallMs: number): boolean | undefined {
+function isTooOld (
+  { maxTimestamp = -1, writtenMs, timesRead }: Segment,
+  oldestMs: number,
+  wallMs: number
+): boolean | undefined {
   if (writtenMs === undefined) return undefined
   if (maxTimestamp < 0 || maxTimestamp > wallMs) return writtenMs < oldestMs
   if (maxTimestamp >= oldestMs) return false
@@ -48,7 +52,11 @@ function isTooOld ({ maxTimestamp = -1, writtenMs, timesRead }: Segment, oldestM
  * Returns what of the oldest segments may go: by time when their youngest record is older than `retentionMs`, by size when what is
  * left still holds `retentionBytes`.
  */
-export function expiredSegments (segments: readonly Segment[], limits: RetentionLimits, wallMs: number): { readonly count: number, readonly tooOld: number } {
+export function expiredSegments (
+  segments: readonly Segment[],
+  limits: RetentionLimits,
+  wallMs: number
+): { readonly count: number, readonly tooOld: number } {
   let bytes = -limits.hiddenBytes
   for (const segment of segments) bytes += segment.size
   let count = 0
@@ -67,7 +75,11 @@ export function expiredSegments (segments: readonly Segment[], limits: Retention
 }
 
 /** Whether the segment that takes writes is to be closed, so that retention can reach it. */
-export function isDue (active: Segment, { segmentMs, retentionMs, retentionBytes }: LogConfig, wallMs: number): boolean {
+export function isDue (
+  active: Segment,
+  { segmentMs, retentionMs, retentionBytes }: LogConfig,
+  wallMs: number
+): boolean {
   const maxTimestamp = active.maxTimestamp!
   // Elections write to idle partitions too. Where retention would keep those batches, they must not make a file a week.
   if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
@@ -90,7 +102,11 @@ export class Retention {
   readonly #files: LogFiles
   readonly #jobs: LogJobs
 
-  constructor (options: { readonly disk: Disk, readonly scan?: Scan, readonly onExpired?: OnExpired }, files: LogFiles, jobs: LogJobs) {
+  constructor (
+    options: { readonly disk: Disk, readonly scan?: Scan, readonly onExpired?: OnExpired },
+    files: LogFiles,
+    jobs: LogJobs
+  ) {
     this.#disk = options.disk
     this.#scan = options.scan ?? (async request => await scanFile(options.disk, request))
     this.#onExpired = options.onExpired ?? (() => {})
@@ -104,7 +120,9 @@ export class Retention {
     if (closed.length === 0 || this.#jobs.has('retention')) return undefined
     const { retentionMs } = config
     const oldestMs = moment.wallMs - retentionMs
-    if (retentionMs < 0 || isTooOld(closed[0]!, oldestMs, moment.wallMs) !== undefined) return this.expired(config, moment)
+    if (retentionMs < 0 || isTooOld(closed[0]!, oldestMs, moment.wallMs) !== undefined) {
+      return this.expired(config, moment)
+    }
     this.#jobs.start('retention', out, async () => {
       for (const segment of closed) {
         await this.#learn(segment, oldestMs, moment.wallMs)
@@ -131,7 +149,13 @@ export class Retention {
     segment.writtenMs = writtenMs
     if (isTooOld(segment, oldestMs, wallMs) !== undefined) return
     const { fault, maxTimestamp } = await this.#scan({
-      path, fromPosition: 0, fromOffset: base, toPosition: size, indexIntervalBytes: Infinity, proofDistance: Infinity, untimedMs: writtenMs
+      path,
+      fromPosition: 0,
+      fromOffset: base,
+      toPosition: size,
+      indexIntervalBytes: Infinity,
+      proofDistance: Infinity,
+      untimedMs: writtenMs
     })
     if (segment.version !== version) return
     segment.maxTimestamp = fault ? writtenMs : maxTimestamp
@@ -147,7 +171,10 @@ export class Retention {
     // What was decided at an earlier look may still wait for the disk.
     if (base > startOffset) {
       const bytes = segments.slice(0, count).reduce((sum, { size }) => sum + size, 0)
-      this.#onExpired({ segments: count, bytes, records: base - startOffset, tooOld: Math.min(expired.tooOld, count) }, config)
+      this.#onExpired(
+        { segments: count, bytes, records: base - startOffset, tooOld: Math.min(expired.tooOld, count) },
+        config
+      )
     }
     return base
   }

@@ -5,8 +5,21 @@
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { decompress } from '../record/compression.ts'
 import {
-  baseOffsetOf, baseTimestampOf, batchBytesOf, batchHeaderBytes, batchMagic, BatchFault, codecOf, isControl, isLogAppendTime, leaderEpochOf, magicOf,
-  maxTimestampOf, nextOffsetOf, recordCountOf, validateStoredBatch
+  baseOffsetOf,
+  baseTimestampOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  batchMagic,
+  BatchFault,
+  codecOf,
+  isControl,
+  isLogAppendTime,
+  leaderEpochOf,
+  magicOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  recordCountOf,
+  validateStoredBatch
 } from '../record/record-batch.ts'
 import { RecordScan } from '../record/record-scan.ts'
 import type { LeaderEpoch } from './leader-epochs.ts'
@@ -84,7 +97,11 @@ class Window {
 export async function scanFile (disk: Disk, request: ScanRequest): Promise<ScanResult> {
   const file = await disk.open(request.path, 'read')
   try {
-    const window = new Window((into, position) => readAt(file, into, position), request.fromPosition, request.toPosition)
+    const window = new Window(
+      (into, position) => readAt(file, into, position),
+      request.fromPosition,
+      request.toPosition
+    )
     return await scanWindow(window, request)
   } finally {
     await file.close()
@@ -119,7 +136,9 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
       index.push(base, position, maxTimestamp, maxTimestampOffset)
       indexed = position
     }
-    if (leaderEpochOf(bytes, at) !== terms.at(-1)?.term) terms.push({ term: leaderEpochOf(bytes, at) as Term, start: base })
+    if (leaderEpochOf(bytes, at) !== terms.at(-1)?.term) {
+      terms.push({ term: leaderEpochOf(bytes, at) as Term, start: base })
+    }
     const timestamp = timestampOf(bytes, at, request.untimedMs)
     if (timestamp > maxTimestamp) {
       maxTimestamp = timestamp
@@ -130,13 +149,19 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   }
   const found = { endPosition: position, endOffset: offset, index, terms, maxTimestamp, maxTimestampOffset }
   if (!fault || await isZeroToEnd(window, position)) return { ...found, fault: false, batchAfterFault: false }
-  return { ...found, fault: true, batchAfterFault: await hasBatchAfter(window, position + request.proofDistance, offset, request.toPosition) }
+  return {
+    ...found,
+    fault: true,
+    batchAfterFault: await hasBatchAfter(window, position + request.proofDistance, offset, request.toPosition)
+  }
 }
 
 /** What a batch adds to the times of its segment: nothing if it has no message. */
 function timestampOf (bytes: Uint8Array, at: number, untimedMs: number | undefined): number {
   if (isControl(bytes, at)) return -1
-  return untimedMs === undefined ? maxTimestampOf(bytes, at) : youngestRecord(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
+  return untimedMs === undefined
+    ? maxTimestampOf(bytes, at)
+    : youngestRecord(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
 }
 
 function youngestRecord (batch: Uint8Array, untimedMs: number): number {
@@ -144,7 +169,9 @@ function youngestRecord (batch: Uint8Array, untimedMs: number): number {
   const records = new RecordScan()
   try {
     const payload = decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax)
-    return records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0)) && !records.hasUntimed ? records.youngest : untimedMs
+    return records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0)) && !records.hasUntimed
+      ? records.youngest
+      : untimedMs
   } catch {
     return untimedMs
   }
@@ -152,7 +179,7 @@ function youngestRecord (batch: Uint8Array, untimedMs: number): number {
 
 /** Zeros written ahead end the log in peace. */
 async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
-  for (let position = from; ;) {
+  for (let position = from;;) {
     const present = await window.need(position, 1)
     if (present === 0) return true
     const at = position - window.position
@@ -167,7 +194,9 @@ async function hasBatchAfter (window: Window, from: number, offset: Offset, end:
     if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return false
     let at = position - window.position
     // The inner loop stays free of awaits: nearly every position fails the first comparison.
-    while (at + batchHeaderBytes <= window.bytes.length && !couldBeBatch(window.bytes, at, offset, end - window.position)) at++
+    while (
+      at + batchHeaderBytes <= window.bytes.length && !couldBeBatch(window.bytes, at, offset, end - window.position)
+    ) at++
     position = window.position + at
     if (at + batchHeaderBytes > window.bytes.length) {
       position--
@@ -194,7 +223,11 @@ function couldBeBatch (bytes: Uint8Array, at: number, offset: Offset, end: numbe
  * @throws on a failed read; stops at the first thing that is no batch
  */
 export async function walkBatches (
-  disk: Disk, path: string, from: number, to: number, visit: (bytes: Uint8Array, at: number, position: number) => boolean
+  disk: Disk,
+  path: string,
+  from: number,
+  to: number,
+  visit: (bytes: Uint8Array, at: number, position: number) => boolean
 ): Promise<void> {
   const file = await disk.open(path, 'read')
   try {

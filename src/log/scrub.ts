@@ -51,6 +51,11 @@ export class Scrubber {
     }
     const short = !result.fault && result.endPosition < Math.min(request.toPosition, request.stopPosition!)
     if (!result.fault && !short) return undefined
-    return { segmentBase, position: result.endPosition, offset: result.endOffset, reason: 'a closed segment holds bytes that are no batch' }
+    return {
+      segmentBase,
+      position: result.endPosition,
+      offset: result.endOffset,
+      reason: 'a closed segment holds bytes that are no batch'
+    }
   }
 }

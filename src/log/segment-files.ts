@@ -30,7 +30,11 @@ export async function openSegment (disk: Disk, directory: string, segment: Segme
  * it is synced: where a sync had failed before, the system calls its pages clean, and a sync alone would succeed without them.
  */
 export async function syncSegments (
-  disk: Disk, directory: string, segments: readonly Segment[], durable: LogPoint | undefined, logEndOffset: Offset
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  durable: LogPoint | undefined,
+  logEndOffset: Offset
 ): Promise<void> {
   if (durable?.offset === logEndOffset) return
   for (const segment of segments) {
@@ -58,7 +62,9 @@ export async function saveIndexes (disk: Disk, directory: string, segment: Segme
   const closing = new TimeIndex(base)
   closing.add(segment.maxTimestamp!, segment.maxTimestampOffset)
   await replaceWhole(disk, segmentPath(directory, base, 'timeindex'), [segment.timeIndex!.encode(0), closing.encode(0)])
-  if (segment.index!.count > 0) await replaceWhole(disk, segmentPath(directory, base, 'index'), [segment.index!.encode(0)])
+  if (segment.index!.count > 0) {
+    await replaceWhole(disk, segmentPath(directory, base, 'index'), [segment.index!.encode(0)])
+  }
   segment.indexSaved = segment.index!.count
 }
 
@@ -80,8 +86,16 @@ export async function appendIndexes (disk: Disk, directory: string, segment: Seg
 /** Takes a closed segment's indexes back into memory. */
 export async function loadIndexes (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const { base, size } = segment
-  const index = OffsetIndex.decode(base, await readWhole(disk, segmentPath(directory, base, 'index')) ?? new Uint8Array(0), size)
-  const timeIndex = TimeIndex.decode(base, await readWhole(disk, segmentPath(directory, base, 'timeindex')) ?? new Uint8Array(0), base + segmentSpanMax as Offset)
+  const index = OffsetIndex.decode(
+    base,
+    await readWhole(disk, segmentPath(directory, base, 'index')) ?? new Uint8Array(0),
+    size
+  )
+  const timeIndex = TimeIndex.decode(
+    base,
+    await readWhole(disk, segmentPath(directory, base, 'timeindex')) ?? new Uint8Array(0),
+    base + segmentSpanMax as Offset
+  )
   segment.adopt(index, timeIndex)
   segment.size = size
 }
@@ -95,14 +109,30 @@ export async function loadMaxTimestamp (disk: Disk, directory: string, segment: 
 }
 
 /** Returns where the batch that holds `offset` stands and begins, or the end of what is written if there is none. */
-export async function findBatch (disk: Disk, directory: string, segment: Segment, offset: Offset): Promise<{ position: number, base: number }> {
-  const index = segment.index ?? OffsetIndex.decode(segment.base, await readWhole(disk, segmentPath(directory, segment.base, 'index')) ?? new Uint8Array(0), segment.size)
+export async function findBatch (
+  disk: Disk,
+  directory: string,
+  segment: Segment,
+  offset: Offset
+): Promise<{ position: number, base: number }> {
+  const index = segment.index ??
+    OffsetIndex.decode(
+      segment.base,
+      await readWhole(disk, segmentPath(directory, segment.base, 'index')) ?? new Uint8Array(0),
+      segment.size
+    )
   let found = { position: segment.writtenSize, base: Infinity }
-  await walkBatches(disk, segmentPath(directory, segment.base, 'log'), index.floorPosition(offset), segment.writtenSize, (bytes, at, position) => {
-    if (nextOffsetOf(bytes, at) <= offset) return true
-    found = { position, base: baseOffsetOf(bytes, at) }
-    return false
-  })
+  await walkBatches(
+    disk,
+    segmentPath(directory, segment.base, 'log'),
+    index.floorPosition(offset),
+    segment.writtenSize,
+    (bytes, at, position) => {
+      if (nextOffsetOf(bytes, at) <= offset) return true
+      found = { position, base: baseOffsetOf(bytes, at) }
+      return false
+    }
+  )
   return found
 }
 
@@ -154,7 +184,9 @@ export async function removeSegments (disk: Disk, directory: string, segments: r
     segment.file = undefined
     await file?.close()
     // What nobody would miss goes first: after a crash it would stay for good.
-    for (const kind of ['aborted', 'log', 'index', 'timeindex'] as const) await disk.remove(segmentPath(directory, segment.base, kind))
+    for (const kind of ['aborted', 'log', 'index', 'timeindex'] as const) {
+      await disk.remove(segmentPath(directory, segment.base, kind))
+    }
   }
   await disk.syncFolder(directory)
 }

@@ -29,7 +29,7 @@ import { segmentPath } from './segment.ts'
 export interface ReadLease {
   /** Whole batches; the first holds the plan's offset. Valid until `release`. */
   readonly bytes: Uint8Array
-  release (): void
+  release(): void
 }
 
 /**
@@ -51,7 +51,10 @@ const sliceReadsMin = 32
 const abortedMax = 1000
 
 /** Of a file. */
-export interface Piece { readonly position: number, readonly bytes: number }
+export interface Piece {
+  readonly position: number
+  readonly bytes: number
+}
 
 export interface OpenFile extends Paced {
   readonly key: string
@@ -117,7 +120,9 @@ export class SegmentReader {
    */
   read (directory: string, plan: ReadPlan, maxBytes: number, minOneBatch: boolean, done: ReadDone): void {
     assert(plan.memory === undefined, 'bytes in memory need no reading')
-    if (plan.fillerTerm !== undefined) return done(undefined, fillerLease(plan.offset, plan.endOffset, plan.fillerTerm), 0)
+    if (plan.fillerTerm !== undefined) {
+      return done(undefined, fillerLease(plan.offset, plan.endOffset, plan.fillerTerm), 0)
+    }
     const key = segmentPath(directory, plan.segmentBase, 'log')
     const open = this.#files.get(key)
     if (open !== undefined && canServe(open, plan)) {
@@ -162,7 +167,11 @@ export class SegmentReader {
       const first = next
       const startMs = this.#pace.nowMs
       isCached &&= this.#pace.isHere(open, true, startMs)
-      if (isCached) while (next < pieces.length && this.#pace.nowMs - startMs < sliceMs) readNow(open.file, pieces[next]!.position, take())
+      if (isCached) {
+        while (next < pieces.length && this.#pace.nowMs - startMs < sliceMs) {
+          readNow(open.file, pieces[next]!.position, take())
+        }
+      }
       isCached &&= next - first >= sliceReadsMin
       if (this.#pace.nowMs - startMs > stallMs) this.#pace.note(open, startMs, true)
       while (next < pieces.length && underWay < (isCached ? 1 : piecesUnderWay)) {
@@ -190,7 +199,9 @@ export class SegmentReader {
   /** Closes the files of a folder, each when its last read ends: its partition is gone from here. */
   forget (directory: string): void {
     for (const open of [...this.#files.values()]) if (open.key.startsWith(directory)) this.#evict(open)
-    for (const [key, opening] of this.#opening) if (key.startsWith(directory)) opening.then(open => this.#evict(open), () => {})
+    for (const [key, opening] of this.#opening) {
+      if (key.startsWith(directory)) opening.then(open => this.#evict(open), () => {})
+    }
   }
 
   /**
@@ -239,13 +250,29 @@ export class SegmentReader {
         await file.close()
         throw Object.assign(new Error(`${key} was replaced: ask for a new plan`), { code: 'ESTALE' })
       }
-      open = { key, fileId: id, file, index: undefined, indexVersion: 0, indexedBytes: 0, aborted: undefined, abortedVersion: 0, users: 1, lastUse: ++this.#uses, hints: new Float64Array(hintsPerFile * 2).fill(-1), nextHint: 0, quick: false, closing: false }
+      open = {
+        key,
+        fileId: id,
+        file,
+        index: undefined,
+        indexVersion: 0,
+        indexedBytes: 0,
+        aborted: undefined,
+        abortedVersion: 0,
+        users: 1,
+        lastUse: ++this.#uses,
+        hints: new Float64Array(hintsPerFile * 2).fill(-1),
+        nextHint: 0,
+        quick: false,
+        closing: false
+      }
       this.#files.set(key, open)
       while (this.#files.size > this.#filesMax) this.#evict(this.#leastRecentlyUsed())
     }
     try {
       if (!canSearch(open, plan)) {
-        const bytes = await readWhole(this.#disk, segmentPath(directory, plan.segmentBase, 'index')) ?? new Uint8Array(0)
+        const bytes = await readWhole(this.#disk, segmentPath(directory, plan.segmentBase, 'index')) ??
+          new Uint8Array(0)
         open.index = OffsetIndex.decode(plan.segmentBase, bytes, segmentSpanMax)
         open.indexVersion = plan.version
         open.indexedBytes = plan.bytes
@@ -330,12 +357,14 @@ function readNow (file: DiskFile, position: number, into: Uint8Array): void {
 
 /** The file is still open, is the one that the plan means, and can be searched. */
 function canServe (open: OpenFile, plan: ReadPlan): boolean {
-  return (open.users > 0 || !open.closing) && open.fileId === plan.fileId && canSearch(open, plan) && knowsAborted(open, plan)
+  return (open.users > 0 || !open.closing) && open.fileId === plan.fileId && canSearch(open, plan) &&
+    knowsAborted(open, plan)
 }
 
 /** The plan says where to begin, or the index that it means is here. A log that another thread opened anew counts versions from 1: hence the bytes. */
 function canSearch (open: OpenFile, plan: ReadPlan): boolean {
-  return plan.indexed || (open.index !== undefined && open.indexVersion === plan.version && open.indexedBytes === plan.bytes)
+  return plan.indexed ||
+    (open.index !== undefined && open.indexVersion === plan.version && open.indexedBytes === plan.bytes)
 }
 
 function knowsAborted (open: OpenFile, plan: ReadPlan): boolean {

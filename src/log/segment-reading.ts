@@ -1,7 +1,14 @@
 /** One read of a {@link SegmentReader}: finds the whole batches that a plan asks for in a file that is open. */
 import { fillerBatch } from '../record/hidden-batch.ts'
 import {
-  baseOffsetOf, batchBytesOf, batchHeaderBytes, batchMagic, isHidden, leaderEpochOf, magicOf, nextOffsetOf
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  batchMagic,
+  isHidden,
+  leaderEpochOf,
+  magicOf,
+  nextOffsetOf
 } from '../record/record-batch.ts'
 import { AbortedBatches } from './aborted-range.ts'
 import type { ReadBuffer, ReadBuffers } from './read-buffers.ts'
@@ -42,8 +49,16 @@ export class Reading {
   #hiddenTerm = 0
 
   constructor (
-    reader: SegmentReader, buffers: ReadBuffers, pace: ReadPace, open: OpenFile, plan: ReadPlan, position: number, end: number,
-    maxBytes: number, minOneBatch: boolean, done: ReadDone
+    reader: SegmentReader,
+    buffers: ReadBuffers,
+    pace: ReadPace,
+    open: OpenFile,
+    plan: ReadPlan,
+    position: number,
+    end: number,
+    maxBytes: number,
+    minOneBatch: boolean,
+    done: ReadDone
   ) {
     this.#reader = reader
     this.#buffers = buffers
@@ -65,7 +80,9 @@ export class Reading {
     this.#wanted = Math.min(wanted, this.#buffer.bytes.length)
     const into = this.#buffer.bytes.subarray(0, this.#wanted)
     this.#startMs = this.#pace.nowMs
-    if (this.#searchedBytes + this.#wanted > hereBytesMax || !this.#pace.isHere(this.#open, this.#plan.hot, this.#startMs)) {
+    if (
+      this.#searchedBytes + this.#wanted > hereBytesMax || !this.#pace.isHere(this.#open, this.#plan.hot, this.#startMs)
+    ) {
       this.#open.file.read(into, this.#position, this.#onRead)
       return
     }
@@ -97,9 +114,15 @@ export class Reading {
         if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
         if (this.#hiddenBytes > 0) this.#searchedBytes += count
         // Where large hidden batches stand one behind the other their bodies need not be read.
-        return this.#again(at, Math.min(at > count && this.#hiddenBytes > 0 ? slackBytes : this.#maxBytes + slackBytes, left), false)
+        return this.#again(
+          at,
+          Math.min(at > count && this.#hiddenBytes > 0 ? slackBytes : this.#maxBytes + slackBytes, left),
+          false
+        )
       }
-      if (magicOf(bytes, at) !== batchMagic || batchBytesOf(bytes, at) < batchHeaderBytes) return this.#finish(undefined)
+      if (magicOf(bytes, at) !== batchMagic || batchBytesOf(bytes, at) < batchHeaderBytes) {
+        return this.#finish(undefined)
+      }
       size = batchBytesOf(bytes, at)
       if (nextOffsetOf(bytes, at) <= offset) continue
       if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
@@ -128,14 +151,18 @@ export class Reading {
       at += size
       if (count - at < batchHeaderBytes || magicOf(bytes, at) !== batchMagic) break
       size = batchBytesOf(bytes, at)
-    } while (size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes && baseOffsetOf(bytes, at) < endOffset)
+    } while (
+      size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes &&
+      baseOffsetOf(bytes, at) < endOffset
+    )
     this.#reader.finished(this.#open, this.#plan, nextOffsetOf(bytes, last), this.#position + lastEnd)
     this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
   }
 
   /** The reader is not to get this batch. */
   #isLeftOut (bytes: Uint8Array, at: number): boolean {
-    return this.#plan.visibleOnly && (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
+    return this.#plan.visibleOnly &&
+      (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
   }
 
   #passOver (bytes: Uint8Array, at: number, size: number): void {

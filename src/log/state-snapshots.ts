@@ -27,7 +27,12 @@ export class StateSnapshots {
     this.#offsets = offsets
   }
 
-  static async open (disk: Disk, directory: string, logEndOffset: Offset, ending: SnapshotEnding = 'snapshot'): Promise<StateSnapshots> {
+  static async open (
+    disk: Disk,
+    directory: string,
+    logEndOffset: Offset,
+    ending: SnapshotEnding = 'snapshot'
+  ): Promise<StateSnapshots> {
     const names = await disk.list(directory)
     const offsets = names.map(name => offsetOfName(name, ending)).filter(offset => offset !== undefined)
     const snapshots = new StateSnapshots(disk, directory, ending, offsets)

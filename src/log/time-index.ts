@@ -91,7 +91,10 @@ export class TimeIndex {
     for (let i = 0; i < count; i++) {
       const timestamp = Number(view.getBigInt64(i * timeEntryBytes))
       const relative = view.getUint32(i * timeEntryBytes + 8)
-      if (!Number.isSafeInteger(timestamp) || timestamp < index.lastTimestamp || relative < lastOffset || base + relative >= offsetEnd) break
+      if (
+        !Number.isSafeInteger(timestamp) || timestamp < index.lastTimestamp || relative < lastOffset ||
+        base + relative >= offsetEnd
+      ) break
       index.add(timestamp, base + relative as Offset)
       lastOffset = relative
     }

@@ -1,7 +1,17 @@
 /** Finds records by time: off the hot path, on the disk, from a plan that the log's owner hands out. */
 import type { Offset } from '../base/domain/ids.ts'
 import {
-  baseOffsetOf, baseTimestampOf, batchBytesOf, batchHeaderBytes, codecOf, isControl, isLogAppendTime, leaderEpochOf, maxTimestampOf, nextOffsetOf, recordCountOf
+  baseOffsetOf,
+  baseTimestampOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  codecOf,
+  isControl,
+  isLogAppendTime,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  recordCountOf
 } from '../record/record-batch.ts'
 import { readRecords } from '../record/records.ts'
 import { readWhole } from '../disk/checked-file.ts'
@@ -44,10 +54,16 @@ export type Decompress = (codec: number, payload: Uint8Array) => Uint8Array | un
 
 /** What the log knows now; the search itself needs the log no more. */
 export function planTimestampSearch (
-  directory: string, segments: readonly Segment[], timestamp: number, startOffset: Offset, endOffset: Offset
+  directory: string,
+  segments: readonly Segment[],
+  timestamp: number,
+  startOffset: Offset,
+  endOffset: Offset
 ): TimestampPlan {
   // Files may be kept below the start.
-  const searched = segments.filter(({ base, writtenSize }, index) => base < endOffset && writtenSize > 0 && (segments[index + 1]?.base ?? Infinity) > startOffset)
+  const searched = segments.filter(({ base, writtenSize }, index) =>
+    base < endOffset && writtenSize > 0 && (segments[index + 1]?.base ?? Infinity) > startOffset
+  )
   return {
     directory,
     timestamp,
@@ -60,7 +76,9 @@ export function planTimestampSearch (
       maxTimestampOffset: segment.maxTimestampOffset,
       start: segment.index === undefined || segment.timeIndex === undefined
         ? undefined
-        : segment.index.floorPosition(timestamp === Infinity ? segment.maxTimestampOffset : segment.timeIndex.searchStart(timestamp))
+        : segment.index.floorPosition(
+          timestamp === Infinity ? segment.maxTimestampOffset : segment.timeIndex.searchStart(timestamp)
+        )
     }))
   }
 }
@@ -71,7 +89,11 @@ export function planTimestampSearch (
  * @param decompress  without it a compressed batch answers with its base offset: early, never late
  * @throws on failing I/O
  */
-export async function findTimestamp (disk: Disk, plan: TimestampPlan, decompress?: Decompress): Promise<TimestampFound | undefined> {
+export async function findTimestamp (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
   if (plan.timestamp === Infinity) return findYoungest(disk, plan, decompress)
   for (const view of plan.segments) {
     if (view.maxTimestamp !== undefined && view.maxTimestamp < plan.timestamp) continue
@@ -81,14 +103,24 @@ export async function findTimestamp (disk: Disk, plan: TimestampPlan, decompress
   return undefined
 }
 
-async function findYoungest (disk: Disk, plan: TimestampPlan, decompress?: Decompress): Promise<TimestampFound | undefined> {
+async function findYoungest (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
   const candidates: { view: SegmentView, timestamp: number }[] = []
   for (const view of plan.segments) {
-    candidates.push({ view, timestamp: view.maxTimestamp ?? (await loadTimes(disk, plan.directory, view)).lastTimestamp })
+    candidates.push({
+      view,
+      timestamp: view.maxTimestamp ?? (await loadTimes(disk, plan.directory, view)).lastTimestamp
+    })
   }
   // A segment may claim more than it holds, after it was cut: then its batches tell.
   for (let tries = 0; tries <= plan.segments.length; tries++) {
-    const best = candidates.reduce((a, b) => b.timestamp > a.timestamp ? b : a, { view: undefined as SegmentView | undefined, timestamp: -1 })
+    const best = candidates.reduce((a, b) => b.timestamp > a.timestamp ? b : a, {
+      view: undefined as SegmentView | undefined,
+      timestamp: -1
+    })
     if (best.view === undefined) return undefined
     const found = await findIn(disk, { ...plan, timestamp: best.timestamp }, best.view, decompress)
     if (found !== undefined) return found
@@ -103,7 +135,9 @@ async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentVie
   let max = -1
   await walkBatches(disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {
     const timestamp = maxTimestampOf(bytes, at)
-    if (timestamp > max && timestamp < below && nextOffsetOf(bytes, at) > plan.startOffset && !isControl(bytes, at)) max = timestamp
+    if (timestamp > max && timestamp < below && nextOffsetOf(bytes, at) > plan.startOffset && !isControl(bytes, at)) {
+      max = timestamp
+    }
     return baseOffsetOf(bytes, at) < plan.endOffset
   })
   return max
@@ -114,29 +148,49 @@ async function loadTimes (disk: Disk, directory: string, view: SegmentView): Pro
   return TimeIndex.decode(view.base, bytes, view.base + segmentSpanMax as Offset)
 }
 
-async function findIn (disk: Disk, plan: TimestampPlan, view: SegmentView, decompress?: Decompress): Promise<TimestampFound | undefined> {
+async function findIn (
+  disk: Disk,
+  plan: TimestampPlan,
+  view: SegmentView,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
   const { directory, timestamp } = plan
   let start = view.start
   if (start === undefined) {
     const times = await loadTimes(disk, directory, view)
     if (view.maxTimestamp === undefined && times.lastTimestamp < timestamp && times.count > 0) return undefined
-    const index = OffsetIndex.decode(view.base, await readWhole(disk, segmentPath(directory, view.base, 'index')) ?? new Uint8Array(0), segmentSpanMax)
+    const index = OffsetIndex.decode(
+      view.base,
+      await readWhole(disk, segmentPath(directory, view.base, 'index')) ?? new Uint8Array(0),
+      segmentSpanMax
+    )
     start = index.floorPosition(times.searchStart(timestamp))
   }
   let found: TimestampFound | undefined
   await walkBatches(disk, segmentPath(directory, view.base, 'log'), start, view.size, (bytes, at) => {
     if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
-    if (maxTimestampOf(bytes, at) < timestamp || nextOffsetOf(bytes, at) <= plan.startOffset || isControl(bytes, at)) return true
+    if (maxTimestampOf(bytes, at) < timestamp || nextOffsetOf(bytes, at) <= plan.startOffset || isControl(bytes, at)) {
+      return true
+    }
     found = findRecord(bytes, at, plan, decompress)
     return found === undefined
   })
   return found
 }
 
-function findRecord (bytes: Uint8Array, at: number, plan: TimestampPlan, decompress?: Decompress): TimestampFound | undefined {
+function findRecord (
+  bytes: Uint8Array,
+  at: number,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): TimestampFound | undefined {
   const base = baseOffsetOf(bytes, at) as Offset
   const leaderEpoch = leaderEpochOf(bytes, at)
-  const whole = { offset: Math.max(base, plan.startOffset) as Offset, timestamp: maxTimestampOf(bytes, at), leaderEpoch }
+  const whole = {
+    offset: Math.max(base, plan.startOffset) as Offset,
+    timestamp: maxTimestampOf(bytes, at),
+    leaderEpoch
+  }
   if (isLogAppendTime(bytes, at)) return whole
   const codec = codecOf(bytes, at)
   const stored = bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at))
@@ -148,7 +202,9 @@ function findRecord (bytes: Uint8Array, at: number, plan: TimestampPlan, decompr
       // One without a time has that of its arrival, which is in the header then.
       const timestamp = ownTimestamp < 0 ? whole.timestamp : ownTimestamp
       const offset = base + record.offsetDelta as Offset
-      if (timestamp >= plan.timestamp && offset >= plan.startOffset && offset < plan.endOffset) return { offset, timestamp, leaderEpoch }
+      if (timestamp >= plan.timestamp && offset >= plan.startOffset && offset < plan.endOffset) {
+        return { offset, timestamp, leaderEpoch }
+      }
     }
   } catch {
     // What lies inside a batch is its producer's business: one that cannot be read counts as a whole.

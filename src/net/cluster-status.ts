@@ -53,7 +53,8 @@ export interface PartitionLine {
 
 export function clusterStatus (cluster: ClusterImage, topics: Iterable<TopicImage>): ClusterStatus {
   const counts = new Map<NodeId, { replicas: number, leaders: number, behind: number }>(
-    cluster.brokers.map(({ nodeId }) => [nodeId, { replicas: 0, leaders: 0, behind: 0 }]))
+    cluster.brokers.map(({ nodeId }) => [nodeId, { replicas: 0, leaders: 0, behind: 0 }])
+  )
   const sums = { partitions: 0, leaderless: 0, underReplicated: 0, reassigning: 0 }
   const lines = [...topics].map(({ name, id, partitions }): TopicLine => ({
     name,
@@ -75,7 +76,15 @@ export function clusterStatus (cluster: ClusterImage, topics: Iterable<TopicImag
     })
   })).sort((a, b) => a.name < b.name ? -1 : 1)
   const brokers = cluster.brokers.map(({ nodeId, name, host, port, raftHost, raftPort, rack, fenced }): BrokerLine => ({
-    nodeId, name, host, port, raftHost, raftPort, rack, state: fenced ? 'fenced' : 'live', ...counts.get(nodeId)!
+    nodeId,
+    name,
+    host,
+    port,
+    raftHost,
+    raftPort,
+    rack,
+    state: fenced ? 'fenced' : 'live',
+    ...counts.get(nodeId)!
   })).sort((a, b) => a.nodeId - b.nodeId)
   const controller = cluster.controller === noNode ? null : cluster.controller
   return { controller, featureLevel: cluster.featureLevel, brokers, ...sums, topics: lines }
@@ -97,7 +106,9 @@ export function ownPartitions ({ brokers, self }: ClusterImage, topics: Iterable
       const { leader, replicas, adding, removing } = partition
       if (leader === self && live.has(self)) {
         if (isUnderReplicated(partition)) counts.underReplicated++
-      } else if (!live.has(leader) && (replicas.includes(self) || adding.includes(self) || removing.includes(self))) counts.leaderless++
+      } else if (!live.has(leader) && (replicas.includes(self) || adding.includes(self) || removing.includes(self))) {
+        counts.leaderless++
+      }
     }
   }
   return counts

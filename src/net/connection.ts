@@ -26,13 +26,13 @@ const nothing = new Uint8Array(0)
 /** Whoever lent bytes to a connection. */
 export interface Lender {
   /** The bytes have left, or never will. Called once. */
-  release (): void
+  release(): void
 }
 
 /** Another protocol than Kafka's: it gets the bytes as they come. */
 export interface Receiver {
   /** `chunk` is borrowed. */
-  receive (chunk: Uint8Array): void
+  receive(chunk: Uint8Array): void
   /** Nothing may be read, until {@link Connection.resume}. Left out: never. */
   readonly waits?: boolean
 }
@@ -40,7 +40,7 @@ export interface Receiver {
 /** A receiver from the first byte on, whose client may end its side and still wait for answers. */
 export interface FirstReceiver extends Receiver {
   /** The client sends nothing more. */
-  ended (): void
+  ended(): void
 }
 
 /** What the owner of a connection does with what it brings. Without the first two its connection needs a receiver. */
@@ -49,13 +49,13 @@ export interface ConnectionOwner {
    * Handles one request frame, `bytes[start..end)` without its length prefix. Borrowed: valid until this returns.
    * @returns false: not now. The connection keeps the frame, stops reading, and offers it again after {@link Connection.resume}.
    */
-  handleFrame? (connection: Connection, bytes: Uint8Array, start: number, end: number): boolean
+  handleFrame?(connection: Connection, bytes: Uint8Array, start: number, end: number): boolean
   /** The stream is not Kafka frames but begins like an HTTP request. `first` is borrowed. */
-  handleHttp? (connection: Connection, first: Uint8Array): void
+  handleHttp?(connection: Connection, first: Uint8Array): void
   /** Called once, whoever closed. */
-  handleClosed (connection: Connection): void
+  handleClosed(connection: Connection): void
   /** Something was queued: {@link Connection.flush} wants to be called at the end of this turn. Called for each write; left out: the owner only {@link Connection.send sends}. */
-  handleDirty? (connection: Connection): void
+  handleDirty?(connection: Connection): void
 }
 
 export interface ConnectionLimits {
@@ -104,15 +104,15 @@ export class Connection implements CutterOwner {
   #resumeWanted = false
 
   constructor (options: {
-    id: number,
-    handle: unknown,
-    remote: string,
-    owner: ConnectionOwner,
+    id: number
+    handle: unknown
+    remote: string
+    owner: ConnectionOwner
     limits: ConnectionLimits
-    shared: Uint8Array,
-    pool: FramePool,
-    joiner: WriteJoiner,
-    receiver?: FirstReceiver,
+    shared: Uint8Array
+    pool: FramePool
+    joiner: WriteJoiner
+    receiver?: FirstReceiver
     /** Undefined: the system's. */
     sockets?: ClientSockets | undefined
   }) {
@@ -122,7 +122,12 @@ export class Connection implements CutterOwner {
     this.#limits = options.limits
     this.#pool = options.pool
     this.#cutter = new FrameCutter({
-      shared: options.shared, pool: options.pool, owner: this, frameBytesMin: 0, frameBytesMax: options.limits.requestBytesMax, claimBytesMax
+      shared: options.shared,
+      pool: options.pool,
+      owner: this,
+      frameBytesMin: 0,
+      frameBytesMax: options.limits.requestBytesMax,
+      claimBytesMax
     })
     this.#joiner = options.joiner
     this.#sockets = options.sockets ?? nodeSockets
@@ -132,7 +137,9 @@ export class Connection implements CutterOwner {
       buffer: () => this.#cutter.buffer,
       callback: (count, buffer) => this.#handleRead(count, buffer)
     }, receiver === undefined ? undefined : () => receiver.ended())
-    this.#socket.on('error', error => { this.closeReason ??= (error as NodeJS.ErrnoException).code ?? error.message })
+    this.#socket.on('error', error => {
+      this.closeReason ??= (error as NodeJS.ErrnoException).code ?? error.message
+    })
     this.#socket.on('close', () => this.#handleClose())
     this.#socket.resume()
   }
@@ -251,7 +258,9 @@ export class Connection implements CutterOwner {
   }
 
   /** True while a frame has begun and not ended: what the sweep of slow clients looks for. */
-  get midFrame (): boolean { return this.#cutter.begunBytes > 0 }
+  get midFrame (): boolean {
+    return this.#cutter.begunBytes > 0
+  }
 
   /**
    * Whether the frame that has begun comes so slowly that its client may only want to hold memory. While nothing is read from the
@@ -293,7 +302,8 @@ export class Connection implements CutterOwner {
   }
 
   #canRead (): boolean {
-    return !this.#cutter.waits && this.#receiver?.waits !== true && !this.#draining && !this.#ending && !this.#socket.destroyed
+    return !this.#cutter.waits && this.#receiver?.waits !== true && !this.#draining && !this.#ending &&
+      !this.#socket.destroyed
   }
 
   #stop (): boolean {
@@ -321,9 +331,11 @@ export class Connection implements CutterOwner {
       this.#owner.handleHttp!(this, bytes.subarray(start, end))
       return
     }
-    this.destroy(isTls(bytes, start)
-      ? 'the client speaks TLS and this port does not; turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
-      : `a frame of ${size} bytes (max_request_bytes is ${this.#limits.requestBytesMax})`)
+    this.destroy(
+      isTls(bytes, start)
+        ? 'the client speaks TLS and this port does not; turn TLS off in the client (security.protocol=PLAINTEXT, no ssl option)'
+        : `a frame of ${size} bytes (max_request_bytes is ${this.#limits.requestBytesMax})`
+    )
   }
 
   starved (): void {
@@ -344,7 +356,9 @@ export class Connection implements CutterOwner {
     if (this.#lenders.length === 0) return
     const lenders = this.#lenders
     this.#lenders = []
-    this.#socket.write(nothing, () => { for (const lender of lenders) lender.release() })
+    this.#socket.write(nothing, () => {
+      for (const lender of lenders) lender.release()
+    })
   }
 
   #handleClose (): void {

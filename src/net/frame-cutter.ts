@@ -29,13 +29,13 @@ export type FrameAnswer = 'taken' | 'later' | 'enough'
 
 export interface CutterOwner {
   /** Handles a whole frame, `bytes[start..end)` without its length. Borrowed: valid until this returns. */
-  frame (bytes: Uint8Array, start: number, end: number): FrameAnswer
+  frame(bytes: Uint8Array, start: number, end: number): FrameAnswer
   /** `bytes[start..end)`, borrowed, begin with `size`, which is no frame's length. Called at most once; nothing follows it. */
-  misfit (size: number, bytes: Uint8Array, start: number, end: number): void
+  misfit(size: number, bytes: Uint8Array, start: number, end: number): void
   /** There is no memory for a frame, not even to wait for some. Called at most once; nothing follows it. */
-  starved (): void
+  starved(): void
   /** The memory for which the cutter waited is there: read on. */
-  resume (): void
+  resume(): void
 }
 
 export interface CutterOptions {
@@ -86,17 +86,26 @@ export class FrameCutter implements FrameWaiter {
   get buffer (): Uint8Array {
     const assembly = this.#assembly
     if (assembly === undefined || this.#stalled) return this.#shared
-    return assembly.subarray(this.#filled, this.#frameBytes === 0 ? assembly.length : Math.min(this.#frameBytes, assembly.length))
+    return assembly.subarray(
+      this.#filled,
+      this.#frameBytes === 0 ? assembly.length : Math.min(this.#frameBytes, assembly.length)
+    )
   }
 
   /** It waits for its owner or for memory: nothing may be read meanwhile. */
-  get waits (): boolean { return this.#stalled || this.#apart !== undefined }
+  get waits (): boolean {
+    return this.#stalled || this.#apart !== undefined
+  }
 
   /** A frame waits for its owner. */
-  get stalled (): boolean { return this.#stalled }
+  get stalled (): boolean {
+    return this.#stalled
+  }
 
   /** What has come of a frame that is not whole yet and has a buffer; 0: there is none. */
-  get begunBytes (): number { return this.#assembly === undefined || this.#stalled ? 0 : this.#filled }
+  get begunBytes (): number {
+    return this.#assembly === undefined || this.#stalled ? 0 : this.#filled
+  }
 
   /**
    * Takes note of a read, and hands on the frames that are whole.

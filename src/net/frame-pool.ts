@@ -13,7 +13,7 @@ const passesMax = 1000
 
 export interface FrameWaiter {
   /** As much as was waited for can be acquired. */
-  memoryFree (): void
+  memoryFree(): void
 }
 
 interface Wait {
@@ -43,7 +43,9 @@ export class FramePool {
     this.#idleBytesMax = idleBytesMax
   }
 
-  get lentBytes (): number { return this.#lentBytes }
+  get lentBytes (): number {
+    return this.#lentBytes
+  }
 
   /**
    * Lends a buffer of at least `bytes`, or undefined while the bound is reached. A buffer larger than the whole bound

@@ -2,7 +2,14 @@
  * This thread's copy of the cluster's metadata, kept current by the controller of this broker. Answers Metadata and finds a
  * partition's actor without leaving the thread. It may be behind what is true by now: a partition decides for itself whether it leads.
  */
-import { noNode, type BrokerImage, type ClusterImage, type MetadataChanged, type PartitionImage, type TopicImage } from '../actors/controller/messages.ts'
+import {
+  noNode,
+  type BrokerImage,
+  type ClusterImage,
+  type MetadataChanged,
+  type PartitionImage,
+  type TopicImage
+} from '../actors/controller/messages.ts'
 import { ErrorCode } from '../base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../base/domain/ids.ts'
 import { isInternal } from '../base/domain/internal-topics.ts'
@@ -41,31 +48,49 @@ export class MetadataCache {
     }
   }
 
-  topics (): IterableIterator<TopicImage> { return this.#byName.values() }
+  topics (): IterableIterator<TopicImage> {
+    return this.#byName.values()
+  }
 
-  byName (name: string): TopicImage | undefined { return this.#byName.get(name) }
+  byName (name: string): TopicImage | undefined {
+    return this.#byName.get(name)
+  }
 
-  byId (id: string): TopicImage | undefined { return this.#byId.get(id as TopicId) }
+  byId (id: string): TopicImage | undefined {
+    return this.#byId.get(id as TopicId)
+  }
 
   /** By name, or by id where the client's version names topics so: then `name` is empty. */
-  find (name: string, id: string): TopicImage | undefined { return name === '' ? this.byId(id) : this.#byName.get(name) }
+  find (name: string, id: string): TopicImage | undefined {
+    return name === '' ? this.byId(id) : this.#byName.get(name)
+  }
 
-  get cluster (): ClusterImage { return this.#cluster }
+  get cluster (): ClusterImage {
+    return this.#cluster
+  }
 
   /** The feature level that the cluster had when the first image came. */
-  get firstLevel (): number { return this.#firstLevel }
+  get firstLevel (): number {
+    return this.#firstLevel
+  }
 
   /** Brokers that are not fenced, by ascending id. */
-  get live (): readonly BrokerImage[] { return this.#live }
+  get live (): readonly BrokerImage[] {
+    return this.#live
+  }
 
   /** Undefined for one that is not registered. */
-  broker (nodeId: NodeId): BrokerImage | undefined { return this.#brokers.get(nodeId) }
+  broker (nodeId: NodeId): BrokerImage | undefined {
+    return this.#brokers.get(nodeId)
+  }
 
   #set (image: TopicImage): void {
     // Its bytes are a part of the whole message.
     const topic = image.slots === undefined ? image : { ...image, slots: image.slots.slice() }
     const before = this.#byId.get(topic.id)
-    if (before !== undefined && before.name !== topic.name && this.#byName.get(before.name) === before) this.#byName.delete(before.name)
+    if (before !== undefined && before.name !== topic.name && this.#byName.get(before.name) === before) {
+      this.#byName.delete(before.name)
+    }
     this.#byName.set(topic.name, topic)
     this.#byId.set(topic.id, topic)
   }

@@ -9,7 +9,11 @@ import type { Question } from './questions.ts'
 export type Leader = ActorId | { readonly to: MemberId, readonly group: RaftGroupKey }
 
 /** Undefined: nobody leads it now, or there is no such partition. */
-export function leaderOf ({ cluster }: MetadataCache, topic: TopicImage | undefined, index: number): Leader | undefined {
+export function leaderOf (
+  { cluster }: MetadataCache,
+  topic: TopicImage | undefined,
+  index: number
+): Leader | undefined {
   const partition = topic?.partitions[index]
   if (topic === undefined || partition === undefined || partition.leader === noNode) return undefined
   if (partition.leader === cluster.self) return partition.actor === noActor ? undefined : partition.actor
@@ -18,7 +22,18 @@ export function leaderOf ({ cluster }: MetadataCache, topic: TopicImage | undefi
 }
 
 /** What is asked of whom, so that `question` reaches the leader. @param links  to other brokers, of this thread */
-export function addressTo (leader: Leader, links: ActorId, question: Question, waitMs: number): { readonly target: ActorId, readonly question: Question } {
+export function addressTo (
+  leader: Leader,
+  links: ActorId,
+  question: Question,
+  waitMs: number
+): { readonly target: ActorId, readonly question: Question } {
   if (typeof leader === 'number') return { target: leader, question }
-  return { target: links, question: { kind: 'ask-partition', ...leader, question, waitMs } satisfies Omit<AskPartition, 'replyTo' | 'correlation'> }
+  return {
+    target: links,
+    question: { kind: 'ask-partition', ...leader, question, waitMs } satisfies Omit<
+      AskPartition,
+      'replyTo' | 'correlation'
+    >
+  }
 }

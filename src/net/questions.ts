@@ -7,4 +7,6 @@ import type { TransactionRequest, WriteMarkers } from '../actors/transactions/me
 import type { AskPartition } from '../replica/link-messages.ts'
 import type { Question as QuestionOf } from '../runtime/actor.ts'
 
-export type Question = QuestionOf<PartitionRequest | ControllerRequest | GroupRequest | JobRequest | TransactionRequest | WriteMarkers | AskPartition>
+export type Question = QuestionOf<
+  PartitionRequest | ControllerRequest | GroupRequest | JobRequest | TransactionRequest | WriteMarkers | AskPartition
+>

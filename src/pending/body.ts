@@ -33,7 +33,14 @@ function setUint32 (bytes: Uint8Array, at: number, value: number): void {
 }
 
 /** Fills in the head of a body whose fields stand behind it. @param end  exclusive, of all */
-export function finishBody (bytes: Uint8Array, at: number, end: number, createdMs: number, headers: number, fieldBytes: number): void {
+export function finishBody (
+  bytes: Uint8Array,
+  at: number,
+  end: number,
+  createdMs: number,
+  headers: number,
+  fieldBytes: number
+): void {
   setUint32(bytes, at + 4, createdMs / twoTo32)
   setUint32(bytes, at + 8, createdMs)
   setUint32(bytes, at + 12, headers)
@@ -70,7 +77,8 @@ export function writeRecord (body: Uint8Array, offsetDelta: number, into: Uint8A
   const headers = uint32At(body, 12) + 1
   const fieldsEnd = bodyHeadBytes + uint32At(body, 16)
   const digits = String(createdMs)
-  const createdBytes = varintLength(createdName.length) + createdName.length + varintLength(digits.length) + digits.length
+  const createdBytes = varintLength(createdName.length) + createdName.length + varintLength(digits.length) +
+    digits.length
   // Attributes and time: a byte each.
   const length = 2 + varintLength(offsetDelta) + (body.length - bodyHeadBytes) + varintLength(headers) + createdBytes
   let at = writeVarint(length, into, start)

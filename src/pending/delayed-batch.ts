@@ -55,7 +55,13 @@ export class DelayedBatch {
    * @param terms    what headers make of a message
    * @throws RecordError  they are no records
    */
-  split (batch: Uint8Array, payload: Uint8Array, nowMs: number, { delayMsMax }: DelayLimits, terms: Terms = this.schedule): DelayProblem {
+  split (
+    batch: Uint8Array,
+    payload: Uint8Array,
+    nowMs: number,
+    { delayMsMax }: DelayLimits,
+    terms: Terms = this.schedule
+  ): DelayProblem {
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
@@ -92,7 +98,14 @@ export class DelayedBatch {
       const bodyEnd = this.#copiedEnd
       finishBody(bytes, body, bodyEnd, recordMs < 0 ? nowMs : recordMs, headers, fields)
       this.#entries.end = bodyEnd
-      this.#entries.put(index, { due: terms.dueMs, state: terms.state, priority: 0, attempts: 0, token: 0, ownId: terms.ownId }, bodyEnd - body)
+      this.#entries.put(index, {
+        due: terms.dueMs,
+        state: terms.state,
+        priority: 0,
+        attempts: 0,
+        token: 0,
+        ownId: terms.ownId
+      }, bodyEnd - body)
       if (terms.ownId !== '') {
         this.ownIds.push(terms.ownId)
         this.ownIdRecords.push(index)

@@ -1,13 +1,23 @@
 /** Rows that are due, in the order in which they go: by time, then priority, then id. A binary heap with the keys beside the rows, as those may change. */
-interface Due { readonly row: number, readonly due: number, readonly priority: number, readonly id: number }
+interface Due {
+  readonly row: number
+  readonly due: number
+  readonly priority: number
+  readonly id: number
+}
 
-const isBefore = (a: Due, b: Due): boolean => a.due !== b.due ? a.due < b.due : a.priority !== b.priority ? a.priority < b.priority : a.id < b.id
+const isBefore = (a: Due, b: Due): boolean =>
+  a.due !== b.due ? a.due < b.due : a.priority !== b.priority ? a.priority < b.priority : a.id < b.id
 
 export class DueQueue {
   readonly #heap: Due[] = []
 
-  get count (): number { return this.#heap.length }
-  get first (): Due | undefined { return this.#heap[0] }
+  get count (): number {
+    return this.#heap.length
+  }
+  get first (): Due | undefined {
+    return this.#heap[0]
+  }
 
   clear (): void {
     this.#heap.length = 0

@@ -89,10 +89,16 @@ export class EntryWriter {
     this.end = this.#bodiesStart
   }
 
-  get #bodiesStart (): number { return hiddenValueStart + (this.#holdsJobs ? jobsHeadBytes : headBytes) }
-  get count (): number { return this.#count }
+  get #bodiesStart (): number {
+    return hiddenValueStart + (this.#holdsJobs ? jobsHeadBytes : headBytes)
+  }
+  get count (): number {
+    return this.#count
+  }
   /** Of the batch so far, about. */
-  get size (): number { return this.end + this.#entriesEnd }
+  get size (): number {
+    return this.end + this.#entriesEnd
+  }
 
   /** Makes room for `count` more bytes of a body, which the caller writes at {@link end}. */
   reserve (count: number): void {
@@ -205,7 +211,9 @@ export class EntryWriter {
     view.setUint32(at + 1, priority)
     view.setUint16(at + 5, attempts)
     at = setInt64(view, at + 7, token)
-    const { written } = ownId === '' ? { written: 0 } : utf8.encodeInto(ownId, this.#entries.subarray(at + 1, at + 1 + idBytesMax))
+    const { written } = ownId === ''
+      ? { written: 0 }
+      : utf8.encodeInto(ownId, this.#entries.subarray(at + 1, at + 1 + idBytesMax))
     view.setUint8(at, written)
     view.setUint32(at + 1 + written, bodyBytes)
     this.#entriesEnd = at + 5 + written
@@ -232,7 +240,8 @@ export const isEntry = (type: number): boolean => type >= ControlType.put && typ
 export const isJoined = (batch: Uint8Array, valueAt: number): boolean => (batch[valueAt + 1]! & joinedFlag) !== 0
 
 /** Whether the entries belong to their producer's transaction. */
-export const isInTransaction = (batch: Uint8Array, valueAt: number): boolean => (batch[valueAt + 1]! & transactionFlag) !== 0
+export const isInTransaction = (batch: Uint8Array, valueAt: number): boolean =>
+  (batch[valueAt + 1]! & transactionFlag) !== 0
 
 /** Returns a copy of a batch whose entries say the same, also of where their bodies stand, though these are not in it. */
 export function withoutBodies (batch: Uint8Array, valueAt: number): Uint8Array {
@@ -245,11 +254,14 @@ export function withoutBodies (batch: Uint8Array, valueAt: number): Uint8Array {
   return copy
 }
 
-const headBytesOf = (batch: Uint8Array, valueAt: number): number => batch[valueAt] === jobsVersion ? jobsHeadBytes : headBytes
+const headBytesOf = (batch: Uint8Array, valueAt: number): number =>
+  batch[valueAt] === jobsVersion ? jobsHeadBytes : headBytes
 
 /** Returns the highest number of a job that was put until a batch was written; 0: the batch puts none. */
 export function highestJobOf (batch: Uint8Array, valueAt: number): number {
-  return batch[valueAt] === jobsVersion ? int64(new DataView(batch.buffer, batch.byteOffset, batch.length), valueAt + headBytes) : 0
+  return batch[valueAt] === jobsVersion
+    ? int64(new DataView(batch.buffer, batch.byteOffset, batch.length), valueAt + headBytes)
+    : 0
 }
 
 /** Reads the entries of a batch, one after the other, into its own fields. */
@@ -316,8 +328,12 @@ export class EntryCursor implements JobColumns {
     }
     switch (this.type) {
       case ControlType.put:
-      case ControlType.carried: this.#columns(); break
-      case ControlType.change: this.#changed(); break
+      case ControlType.carried:
+        this.#columns()
+        break
+      case ControlType.change:
+        this.#changed()
+        break
       case ControlType.end:
         this.outcome = view.getUint8(this.#at)
         this.token = int64(view, this.#at + 1)

@@ -18,7 +18,12 @@ import type { PendingStore } from './store.ts'
 /** Of entries that wait for their commit; beyond it all are forgotten, and read from the log in time. */
 const keptBytesMax = 1 << 19
 
-interface Kept { readonly end: number, readonly bytes: Uint8Array, readonly segment: number, readonly position: number }
+interface Kept {
+  readonly end: number
+  readonly bytes: Uint8Array
+  readonly segment: number
+  readonly position: number
+}
 
 export class FreshEntries {
   readonly #bytesMax: number
@@ -49,7 +54,11 @@ export class FreshEntries {
     this.#end = offset + lastOffsetDeltaOf(batch, 0) + 1
     const isEntries = isEntry(hiddenTypeOf(batch, 0))
     if (!isEntries && !isControl(batch, 0) && !this.#isJoined) return
-    const bytes = isEntries ? withoutBodies(batch, hiddenValueAt(batch, 0)) : isControl(batch, 0) ? batch.slice() : batch.slice(0, batchHeaderBytes)
+    const bytes = isEntries
+      ? withoutBodies(batch, hiddenValueAt(batch, 0))
+      : isControl(batch, 0)
+      ? batch.slice()
+      : batch.slice(0, batchHeaderBytes)
     this.#isJoined = isEntries && isJoined(batch, hiddenValueAt(batch, 0))
     stamp(bytes, 0, offset, term)
     this.#kept.push({ end: this.#end, bytes, segment, position })

@@ -19,7 +19,11 @@ export const jobArrayBytes = 26
 
 const attemptsMax = 0xffff
 
-interface TubeRows { readonly number: number, readonly name: string, count: number }
+interface TubeRows {
+  readonly number: number
+  readonly name: string
+  count: number
+}
 
 export class JobTable {
   #arrays: JobArrays = arraysOf(0)
@@ -29,19 +33,39 @@ export class JobTable {
   readonly #ownIds = new OwnIds()
 
   /** Tubes with rows. */
-  get tubeCount (): number { return this.#tubesByName.size }
+  get tubeCount (): number {
+    return this.#tubesByName.size
+  }
   /** The length of all own ids together. */
-  get ownIdsBytes (): number { return this.#ownIds.bytes }
+  get ownIdsBytes (): number {
+    return this.#ownIds.bytes
+  }
 
-  hasTube (name: string): boolean { return this.#tubesByName.has(name) }
-  priority (row: number): number { return this.#arrays.priorities[row]! }
-  token (row: number): number { return this.#arrays.tokens[row]! }
-  tube (row: number): string { return this.#tubes.get(this.#arrays.tubes[row]!)!.name }
-  ttrMs (row: number): number { return this.#arrays.ttrs[row]! }
-  attempts (row: number): number { return this.#arrays.attempts[row]! }
-  crashes (row: number): number { return this.#crashes[row]! }
+  hasTube (name: string): boolean {
+    return this.#tubesByName.has(name)
+  }
+  priority (row: number): number {
+    return this.#arrays.priorities[row]!
+  }
+  token (row: number): number {
+    return this.#arrays.tokens[row]!
+  }
+  tube (row: number): string {
+    return this.#tubes.get(this.#arrays.tubes[row]!)!.name
+  }
+  ttrMs (row: number): number {
+    return this.#arrays.ttrs[row]!
+  }
+  attempts (row: number): number {
+    return this.#arrays.attempts[row]!
+  }
+  crashes (row: number): number {
+    return this.#crashes[row]!
+  }
   /** '': it has none. */
-  ownId (row: number): string { return this.#ownIds.of(row) }
+  ownId (row: number): string {
+    return this.#ownIds.of(row)
+  }
 
   /** -1: no job of the tube has this id. */
   findOwn (tube: string, ownId: string): number {
@@ -117,9 +141,17 @@ export class JobTable {
 }
 
 function arraysOf (size: number): JobArrays {
-  return { tokens: new Float64Array(size), ttrs: new Float64Array(size), priorities: new Uint32Array(size), tubes: new Uint32Array(size), attempts: new Uint16Array(size) }
+  return {
+    tokens: new Float64Array(size),
+    ttrs: new Float64Array(size),
+    priorities: new Uint32Array(size),
+    tubes: new Uint32Array(size),
+    attempts: new Uint16Array(size)
+  }
 }
 
 function copyArrays (from: JobArrays, to: JobArrays, start: number, end: number): void {
-  for (const name of ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const) to[name].set(from[name].subarray(start, end), start)
+  for (const name of ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const) {
+    to[name].set(from[name].subarray(start, end), start)
+  }
 }

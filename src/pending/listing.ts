@@ -12,10 +12,16 @@ export interface DueRange {
 /** Returns at most `limit` rows of delayed messages by time and id. */
 export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange, limit: number): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
-  const first = new First(limit, (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b))
+  const first = new First(
+    limit,
+    (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
+  )
   for (let row = 0; row < rows.end; row++) {
     const due = rows.due(row)
-    if (rows.state(row) !== RowState.waiting || due < fromMs || due >= until || (due === fromMs && rows.id(row) <= afterOffset)) continue
+    if (
+      rows.state(row) !== RowState.waiting || due < fromMs || due >= until ||
+      (due === fromMs && rows.id(row) <= afterOffset)
+    ) continue
     first.add(row)
   }
   return first.rows
@@ -24,12 +30,18 @@ export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange
 /** The earliest time at which a delayed message is due; -1: there is none. */
 export function nextDue (rows: Rows): number {
   let next = Infinity
-  for (let row = 0; row < rows.end; row++) if (rows.state(row) === RowState.waiting && rows.due(row) < next) next = rows.due(row)
+  for (let row = 0; row < rows.end; row++) {
+    if (rows.state(row) === RowState.waiting && rows.due(row) < next) next = rows.due(row)
+  }
   return next === Infinity ? -1 : next
 }
 
 /** Returns at most `limit` rows of half messages by id, above `afterOffset`. */
-export function firstHalves (rows: Rows, { afterOffset, inDoubtOnly }: { readonly afterOffset: number, readonly inDoubtOnly: boolean }, limit: number): number[] {
+export function firstHalves (
+  rows: Rows,
+  { afterOffset, inDoubtOnly }: { readonly afterOffset: number, readonly inDoubtOnly: boolean },
+  limit: number
+): number[] {
   const first = new First(limit, (a, b) => rows.id(a) < rows.id(b))
   for (let row = 0; row < rows.end; row++) {
     const state = rows.state(row)

@@ -37,14 +37,16 @@ export class OffsetTable {
     this.#offsetOf = offsetOf
   }
 
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
 
   /** Returns -1 for an offset that is not there. */
   find (offset: number): number {
     const hashed = hash(offset)
     const { slots } = this.#pageOf(hashed)
     const mask = slots.length - 1
-    for (let at = hashed & mask; ; at = (at + 1) & mask) {
+    for (let at = hashed & mask;; at = (at + 1) & mask) {
       const slot = slots[at]!
       if (slot === 0) return -1
       if (this.#offsetOf(slot - 1) === offset) return slot - 1
@@ -54,7 +56,10 @@ export class OffsetTable {
   /** Gets an empty table ready for so many entries: its pages need not be divided for them. */
   reserve (count: number): void {
     this.#bits = Math.max(0, Math.ceil(Math.log2(count / (reservedLoad * pageSlotsMax))))
-    this.#pages = Array.from({ length: 2 ** this.#bits }, () => newPage(this.#bits === 0 ? pageSlotsMin : pageSlotsMax, this.#bits))
+    this.#pages = Array.from(
+      { length: 2 ** this.#bits },
+      () => newPage(this.#bits === 0 ? pageSlotsMin : pageSlotsMax, this.#bits)
+    )
   }
 
   /** The offset is not in the table. */

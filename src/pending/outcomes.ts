@@ -17,7 +17,9 @@ export class Outcomes {
     this.#max = max
   }
 
-  get count (): number { return this.#byId.count }
+  get count (): number {
+    return this.#byId.count
+  }
 
   /** Returns undefined for a row that never ended, or whose end is forgotten. */
   of (id: number): number | undefined {
@@ -51,7 +53,7 @@ export class Outcomes {
   }
 
   /** Oldest first. */
-  * entries (): Generator<readonly [id: number, outcome: number, offset: number]> {
+  *entries (): Generator<readonly [id: number, outcome: number, offset: number]> {
     const { count } = this.#byId
     const first = count === this.#max ? this.#next : 0
     for (let i = 0; i < count; i++) {

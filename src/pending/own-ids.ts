@@ -17,9 +17,15 @@ const recordsMin = 16
 const tableBits = 8
 const chainsMin = 4
 
-interface Slab { memory: Buffer, count: number }
+interface Slab {
+  memory: Buffer
+  count: number
+}
 /** Each chain is its first row + 1, or 0. */
-interface Table { chains: Uint32Array, count: number }
+interface Table {
+  chains: Uint32Array
+  count: number
+}
 
 export class OwnIds {
   #places = new Uint32Array(0)
@@ -29,7 +35,9 @@ export class OwnIds {
   #bytes = 0
 
   /** The length of all ids together, in UTF-8. */
-  get bytes (): number { return this.#bytes }
+  get bytes (): number {
+    return this.#bytes
+  }
 
   /** Returns '' for a row without an own id. */
   of (row: number): string {
@@ -125,7 +133,9 @@ export class OwnIds {
     return (this.#tables[hash >>> 32 - tableBits] ??= { chains: new Uint32Array(chainsMin), count: 0 })
   }
 
-  #slabOf (row: number): Slab { return this.#slabs[this.#places[row]! % sizesMax]! }
+  #slabOf (row: number): Slab {
+    return this.#slabs[this.#places[row]! % sizesMax]!
+  }
 
   #startOf (row: number): number {
     const place = this.#places[row]!

@@ -116,7 +116,11 @@ export class RowsWriter {
   finish (): Uint8Array {
     const { outcomes } = this.#store
     const { count } = outcomes
-    const rest = encode((this.#tubes.size === 0 ? [this.#segments, this.#pieces] : [this.#segments, this.#pieces, [...this.#tubes.keys()]]) satisfies Rest)
+    const rest = encode(
+      (this.#tubes.size === 0
+        ? [this.#segments, this.#pieces]
+        : [this.#segments, this.#pieces, [...this.#tubes.keys()]]) satisfies Rest
+    )
     const holdsJobs = this.#columns.jobs !== undefined
     const outcomesStart = headNumbers * 8 + columnsBytes(this.#count, holdsJobs)
     const restStart = outcomesStart + upTo8(outcomeBytes * count)
@@ -160,7 +164,9 @@ export class RowsWriter {
     }
     const { ownId, priority, attempts, token } = rows.rare(row)
     if (crashes > 0) this.#rare.push([index, ownId, priority, attempts, token, crashes])
-    else if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) this.#rare.push([index, ownId, priority, attempts, token])
+    else if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
+      this.#rare.push([index, ownId, priority, attempts, token])
+    }
   }
 
   #addJob (jobs: JobTable, row: number, { tokens, priorities, ttrs, tubes, attempts }: JobArrays, index: number): void {
@@ -188,8 +194,15 @@ export class RowsReader {
   /** @throws it is no such content */
   constructor (content: Uint8Array, holdsJobs = false) {
     // In memory of its own: columns need an address that eight divides.
-    const { buffer, byteOffset: base, length } = content.byteOffset % 8 === 0 && content.buffer instanceof ArrayBuffer ? content as Uint8Array<ArrayBuffer> : content.slice()
-    const [start, capacity, count, outcomes] = new Float64Array(buffer, base, headNumbers) as unknown as [number, number, number, number]
+    const { buffer, byteOffset: base, length } = content.byteOffset % 8 === 0 && content.buffer instanceof ArrayBuffer
+      ? content as Uint8Array<ArrayBuffer>
+      : content.slice()
+    const [start, capacity, count, outcomes] = new Float64Array(buffer, base, headNumbers) as unknown as [
+      number,
+      number,
+      number,
+      number
+    ]
     this.#columns = new Columns(buffer, base + headNumbers * 8, capacity, holdsJobs)
     const outcomesStart = this.#columns.end
     const restStart = outcomesStart + upTo8(outcomeBytes * outcomes)

@@ -41,17 +41,26 @@ const sparseRatio = 8
 
 /** Knows rows by their numbers. */
 export interface RowMover {
-  canMove (row: number): boolean
+  canMove(row: number): boolean
   /** All columns are at `to` now, and `from` is free. */
-  moved (from: number, to: number): void
+  moved(from: number, to: number): void
 }
 
 /** Columns in which most rows have nothing. */
-interface Rare { ownId: string, priority: number, attempts: number, token: number }
+interface Rare {
+  ownId: string
+  priority: number
+  attempts: number
+  token: number
+}
 const plain: Readonly<Rare> = { ownId: '', priority: 0, attempts: 0, token: 0 }
 
 /** Where the body of a row stands: in the file of the segment that begins at `segment`. */
-export interface BodyPlace { readonly segment: number, readonly position: number, readonly bytes: number }
+export interface BodyPlace {
+  readonly segment: number
+  readonly position: number
+  readonly bytes: number
+}
 
 /** Rows as they are saved. */
 export interface RowColumns {
@@ -64,7 +73,11 @@ export interface RowColumns {
   readonly jobs: JobArrays | undefined
 }
 
-interface BodyFile { readonly segment: number, rows: number, bytes: number }
+interface BodyFile {
+  readonly segment: number
+  rows: number
+  bytes: number
+}
 
 export class Rows {
   #ids = new Float64Array(sizeMin)
@@ -94,27 +107,53 @@ export class Rows {
     this.jobs.resize(sizeMin)
   }
 
-  get count (): number { return this.#byId.count }
+  get count (): number {
+    return this.#byId.count
+  }
   /** Of all bodies. */
-  get bytes (): number { return this.#bytes }
+  get bytes (): number {
+    return this.#bytes
+  }
   /** Numbers of rows are below this. */
-  get end (): number { return this.#used }
+  get end (): number {
+    return this.#used
+  }
 
   /** -1: there is no such row. */
-  find (id: number): number { return this.#byId.find(id) }
-  findOwn (ownId: string): number { return this.#byOwnId.get(ownId) ?? -1 }
+  find (id: number): number {
+    return this.#byId.find(id)
+  }
+  findOwn (ownId: string): number {
+    return this.#byOwnId.get(ownId) ?? -1
+  }
 
-  id (row: number): number { return this.#ids[row]! }
-  due (row: number): number { return this.#dues[row]! }
+  id (row: number): number {
+    return this.#ids[row]!
+  }
+  due (row: number): number {
+    return this.#dues[row]!
+  }
   /** 0: the number is free. */
-  state (row: number): number { return this.#states[row] ?? 0 }
+  state (row: number): number {
+    return this.#states[row] ?? 0
+  }
   /** How many rows are in a state, see {@link RowState}. */
-  countIn (state: number): number { return this.#counts[state]! }
-  bodyBytes (row: number): number { return this.#sizes[row]! }
-  rare (row: number): Readonly<Rare> { return this.jobs?.get(row) ?? this.#rare.get(row) ?? plain }
-  columns (row: number): Columns { return { ...this.rare(row), due: this.due(row), state: this.state(row) } }
+  countIn (state: number): number {
+    return this.#counts[state]!
+  }
+  bodyBytes (row: number): number {
+    return this.#sizes[row]!
+  }
+  rare (row: number): Readonly<Rare> {
+    return this.jobs?.get(row) ?? this.#rare.get(row) ?? plain
+  }
+  columns (row: number): Columns {
+    return { ...this.rare(row), due: this.due(row), state: this.state(row) }
+  }
   /** The first offset of the file with its body. */
-  segment (row: number): number { return this.#bodyFiles[this.#files[row]!]!.segment }
+  segment (row: number): number {
+    return this.#bodyFiles[this.#files[row]!]!.segment
+  }
 
   place (row: number): BodyPlace {
     return { segment: this.segment(row), position: this.#positions[row]!, bytes: this.#sizes[row]! }
@@ -128,7 +167,9 @@ export class Rows {
   }
 
   /** The living bodies in the file of the segment that begins there; undefined: there is none. */
-  usageOf (segment: number): Readonly<BodyFile> | undefined { return this.#bodyFiles[this.#fileOf.get(segment) ?? -1] }
+  usageOf (segment: number): Readonly<BodyFile> | undefined {
+    return this.#bodyFiles[this.#fileOf.get(segment) ?? -1]
+  }
 
   /** Of all bodies in files that begin before `offset`. */
   bytesBefore (offset: number): number {
@@ -155,7 +196,9 @@ export class Rows {
       return row
     }
     const { ownId, priority, attempts, token } = columns
-    if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) this.setRare(row, { ownId, priority, attempts, token })
+    if (ownId !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
+      this.setRare(row, { ownId, priority, attempts, token })
+    }
     return row
   }
 
@@ -177,7 +220,16 @@ export class Rows {
   /** Takes in saved rows, a piece after the other, each of its length at the place where the last one ended. They get the numbers at which they stand in the columns. */
   load (from: RowColumns, end: number): void {
     const start = this.#used
-    for (const [to, column] of [[this.#ids, from.ids], [this.#dues, from.dues], [this.#files, from.files], [this.#positions, from.positions], [this.#sizes, from.sizes], [this.#states, from.states]] as const) to.set(column.subarray(start, end), start)
+    for (
+      const [to, column] of [
+        [this.#ids, from.ids],
+        [this.#dues, from.dues],
+        [this.#files, from.files],
+        [this.#positions, from.positions],
+        [this.#sizes, from.sizes],
+        [this.#states, from.states]
+      ] as const
+    ) to.set(column.subarray(start, end), start)
     this.#used = end
     if (from.jobs !== undefined) this.jobs!.load(from.jobs, start, end)
     for (let row = start; row < end; row++) {
@@ -190,7 +242,9 @@ export class Rows {
     }
   }
 
-  setDue (row: number, due: number): void { this.#dues[row] = due }
+  setDue (row: number, due: number): void {
+    this.#dues[row] = due
+  }
   setState (row: number, state: number): void {
     this.#counts[this.#states[row]!]!--
     this.#counts[state]!++

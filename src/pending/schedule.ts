@@ -23,7 +23,12 @@ const levelsMs = delayLevels.map(level => parseDuration(level)!)
 export const scheduleMark = Buffer.from('ringmq-de')
 const none = -1
 
-const names = { deliverAt: Buffer.from('ringmq-deliver-at'), delayMs: Buffer.from('ringmq-delay-ms'), level: Buffer.from('ringmq-delay-level'), id: Buffer.from('ringmq-delay-id') }
+const names = {
+  deliverAt: Buffer.from('ringmq-deliver-at'),
+  delayMs: Buffer.from('ringmq-delay-ms'),
+  level: Buffer.from('ringmq-delay-level'),
+  id: Buffer.from('ringmq-delay-id')
+}
 const delayStart = Buffer.from('ringmq-delay')
 const deliverStart = Buffer.from('ringmq-deliver')
 
@@ -39,9 +44,9 @@ export interface Terms {
   readonly ownId: string
   readonly problem: DelayProblem
   /** Another message follows. @param nowMs  of the arrival */
-  begin (nowMs: number): void
+  begin(nowMs: number): void
   /** Takes in a header. @returns false: it is another one, which stays with the message */
-  take (header: Header, nowMs: number): boolean
+  take(header: Header, nowMs: number): boolean
 }
 
 /** Of a message that may be delayed. */

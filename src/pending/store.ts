@@ -11,7 +11,15 @@
 import { PendingStatus } from '../base/domain/pending-status.ts'
 import { ControlType } from '../record/control-types.ts'
 import { controlTypeOf, hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'
-import { baseOffsetOf, batchBytesOf, isControl, isTransactional, leaderEpochOf, nextOffsetOf, producerIdOf } from '../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  nextOffsetOf,
+  producerIdOf
+} from '../record/record-batch.ts'
 import { Changed, type Columns, EntryCursor, isEntry, isJoined, transactionFlag } from './entries.ts'
 import { Outcomes } from './outcomes.ts'
 import { type BodyPlace, Rows, RowState } from './rows.ts'
@@ -19,16 +27,27 @@ import { type BodyPlace, Rows, RowState } from './rows.ts'
 /** Told what becomes of rows: who leads keeps their times, and answers who waits for them. */
 export interface RowsWatcher {
   /** It is new, or its time or state is another. */
-  set (row: number): void
+  set(row: number): void
   /** Its number may be another row's from now on. */
-  ended (row: number, id: number, outcome: PendingStatus): void
+  ended(row: number, id: number, outcome: PendingStatus): void
 }
 
 /** Entries that count only with the batch behind them. */
-interface Joined { readonly type: number, readonly batch: Uint8Array, readonly valueAt: number, readonly term: number, readonly offset: number, readonly segment: number, readonly position: number }
+interface Joined {
+  readonly type: number
+  readonly batch: Uint8Array
+  readonly valueAt: number
+  readonly term: number
+  readonly offset: number
+  readonly segment: number
+  readonly position: number
+}
 
 /** The rows that a transaction has put. */
-interface OpenTransaction { readonly firstOffset: number, readonly rows: number[] }
+interface OpenTransaction {
+  readonly firstOffset: number
+  readonly rows: number[]
+}
 
 export class PendingStore {
   readonly rows: Rows
@@ -47,7 +66,9 @@ export class PendingStore {
   }
 
   /** Exclusive: all before it was taken in. */
-  get end (): number { return this.#end }
+  get end (): number {
+    return this.#end
+  }
 
   /** What a file of rows may begin with: not the middle between joined entries and their batch, nor that of a transaction. */
   get settledEnd (): number {
@@ -79,26 +100,50 @@ export class PendingStore {
     const term = leaderEpochOf(batches, at)
     if (joined !== undefined) {
       // They belong to the producer of the batch behind.
-      if (joined.term === term) this.#take(joined.type, joined.batch, joined.valueAt, baseOffsetOf(batches, at), producerIdOf(batches, at), joined.segment, joined.position)
+      if (joined.term === term) {
+        this.#take(
+          joined.type,
+          joined.batch,
+          joined.valueAt,
+          baseOffsetOf(batches, at),
+          producerIdOf(batches, at),
+          joined.segment,
+          joined.position
+        )
+      }
       this.#joined = undefined
     }
     if (!isControl(batches, at)) return
-    if (isTransactional(batches, at)) return this.#endTransaction(producerIdOf(batches, at), controlTypeOf(batches, at) === ControlType.commit)
+    if (isTransactional(batches, at)) {
+      return this.#endTransaction(producerIdOf(batches, at), controlTypeOf(batches, at) === ControlType.commit)
+    }
     const type = hiddenTypeOf(batches, at)
     if (!isEntry(type)) return
     const valueAt = hiddenValueAt(batches, at)
     const offset = baseOffsetOf(batches, at)
-    if (!isJoined(batches, valueAt)) return this.#take(type, batches, valueAt, offset, producerIdOf(batches, at), segment, position - at)
+    if (!isJoined(batches, valueAt)) {
+      return this.#take(type, batches, valueAt, offset, producerIdOf(batches, at), segment, position - at)
+    }
     // A copy: the batch behind may come with other bytes.
     const batch = batches.slice(at, at + batchBytesOf(batches, at))
     this.#joined = { type, batch, valueAt: valueAt - at, term, offset, segment, position }
   }
 
   /** @param position  of the first of `bytes` in its segment's file */
-  #take (type: number, bytes: Uint8Array, valueAt: number, baseOffset: number, producer: number, segment: number, position: number): void {
+  #take (
+    type: number,
+    bytes: Uint8Array,
+    valueAt: number,
+    baseOffset: number,
+    producer: number,
+    segment: number,
+    position: number
+  ): void {
     const { rows } = this
     const cursor = this.#cursor
-    if (!cursor.open(type, bytes, valueAt, baseOffset)) throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
+    if (!cursor.open(type, bytes, valueAt, baseOffset)) {
+      throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
+    }
     for (let index = 0; cursor.next(); index++) {
       if (type === ControlType.put || type === ControlType.carried) {
         const place = { segment, position: position + cursor.bodyAt, bytes: cursor.bodyBytes }
@@ -109,7 +154,7 @@ export class PendingStore {
       const row = rows.find(cursor.id)
       if (type === ControlType.change) {
         if (row !== -1) this.#change(row, cursor)
-      // The messages stand in the batch behind, in this order.
+        // The messages stand in the batch behind, in this order.
       } else if (type === ControlType.deliver) this.#ended(row, cursor.id, PendingStatus.delivered, baseOffset + index)
       else this.#ended(row, cursor.id, cursor.outcome as PendingStatus, rows.jobs === undefined ? -1 : cursor.token)
     }

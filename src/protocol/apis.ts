@@ -140,9 +140,15 @@ export function apiOf (key: number): AnyApi | undefined {
 }
 
 /** What an ApiVersions response says of these APIs, by ascending key. It leaves out our own: kafka-python fails at a key that it does not know. */
-export function advertise (names: Iterable<ApiName>): Array<{ apiKey: number, minVersion: number, maxVersion: number }> {
+export function advertise (
+  names: Iterable<ApiName>
+): Array<{ apiKey: number, minVersion: number, maxVersion: number }> {
   return [...new Set(names)]
-    .map(name => ({ apiKey: apis[name].key, minVersion: apis[name].advertisedFrom, maxVersion: apis[name].versions[1] }))
+    .map(name => ({
+      apiKey: apis[name].key,
+      minVersion: apis[name].advertisedFrom,
+      maxVersion: apis[name].versions[1]
+    }))
     .filter(({ apiKey }) => apiKey < ownApiKey)
     .sort((a, b) => a.apiKey - b.apiKey)
 }

@@ -8,7 +8,13 @@ import type { Writer } from './writer.ts'
 export const lengthBytes = 4
 
 /** Appends a whole request frame. */
-export function writeRequest<A extends AnyApi> (writer: Writer, api: A, version: number, header: { correlationId: number, clientId: string | null }, request: RequestToWrite<A>): void {
+export function writeRequest<A extends AnyApi> (
+  writer: Writer,
+  api: A,
+  version: number,
+  header: { correlationId: number, clientId: string | null },
+  request: RequestToWrite<A>
+): void {
   const codec = api.codec(version)
   assert(codec !== undefined, 'requests are written in versions that we know')
   writer.beginFrame()
@@ -22,7 +28,11 @@ export function writeRequest<A extends AnyApi> (writer: Writer, api: A, version:
 }
 
 /** Reads a response from behind its length to its last byte. */
-export function readResponse<A extends AnyApi> (reader: Reader, api: A, version: number): { correlationId: number, response: ResponseToRead<A> } {
+export function readResponse<A extends AnyApi> (
+  reader: Reader,
+  api: A,
+  version: number
+): { correlationId: number, response: ResponseToRead<A> } {
   const codec = api.codec(version)
   assert(codec !== undefined, 'responses are read in versions that we know')
   const correlationId = reader.int32()

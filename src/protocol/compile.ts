@@ -16,8 +16,18 @@ export type Write<T> = (writer: Writer, value: T) => void
 
 /** The reader's and writer's methods for types that differ between plain and flexible versions, and that can be null. */
 const methods = {
-  string: { plain: 'string', nullable: 'nullableString', compact: 'compactString', compactNullable: 'compactNullableString' },
-  byteString: { plain: 'byteString', nullable: 'nullableByteString', compact: 'compactByteString', compactNullable: 'compactNullableByteString' },
+  string: {
+    plain: 'string',
+    nullable: 'nullableString',
+    compact: 'compactString',
+    compactNullable: 'compactNullableString'
+  },
+  byteString: {
+    plain: 'byteString',
+    nullable: 'nullableByteString',
+    compact: 'compactByteString',
+    compactNullable: 'compactNullableByteString'
+  },
   array: { plain: 'count', nullable: 'nullableCount', compact: 'compactCount', compactNullable: 'compactNullableCount' }
 } as const
 
@@ -44,7 +54,9 @@ export function compileWriter<T> (target: Target, fields: Fields): Write<T> {
 
 function evaluate<T> (functions: readonly string[], main: string, { name, version }: Target): T {
   // eslint-disable-next-line no-new-func
-  return new Function(`'use strict'\n${functions.join('\n')}\nreturn ${main}\n//# sourceURL=ringmq:${name}-${version}`)() as T
+  return new Function(
+    `'use strict'\n${functions.join('\n')}\nreturn ${main}\n//# sourceURL=ringmq:${name}-${version}`
+  )() as T
 }
 
 /** Holds the functions made so far; each is named for its place in the list. */
@@ -74,7 +86,9 @@ class Source {
 
   /** The tagged fields that the version has, by ascending tag. */
   protected tagged (fields: Fields): TaggedField[] {
-    const tagged = this.present(fields).flatMap(([name, field]): TaggedField[] => field.tag === undefined ? [] : [[name, field, field.tag]])
+    const tagged = this.present(fields).flatMap(([name, field]): TaggedField[] =>
+      field.tag === undefined ? [] : [[name, field, field.tag]]
+    )
     assert(tagged.length === 0 || this.target.flexible, 'tagged fields need a flexible version')
     return tagged.sort(([, , a], [, , b]) => a - b)
   }
@@ -158,8 +172,9 @@ class WriterSource extends Source {
     const nullHere = field.isNullable(this.target.version)
     const lines = [`let $${name} = m.${name}`]
     // A field that may be left out, or that other versions let be null, in a version that cannot say so.
-    if (!nullHere && field.nullableFirst <= field.nullableLast) lines.push(`if ($${name} === undefined || $${name} === null) $${name} = ${empty(field)}`)
-    else lines.push(`if ($${name} === undefined) $${name} = ${literal(field.fallback)}`)
+    if (!nullHere && field.nullableFirst <= field.nullableLast) {
+      lines.push(`if ($${name} === undefined || $${name} === null) $${name} = ${empty(field)}`)
+    } else lines.push(`if ($${name} === undefined) $${name} = ${literal(field.fallback)}`)
     lines.push(...this.value(`$${name}`, field))
     return lines
   }
@@ -167,12 +182,15 @@ class WriterSource extends Source {
   #tags (tagged: readonly TaggedField[]): string[] {
     if (!this.target.flexible) return []
     if (tagged.length === 0) return ['w.uvarint(0)']
-    const isSet = (name: string, field: AnyField): string => field.type.kind === 'array'
-      ? `(m.${name} !== undefined && m.${name}.length > 0)`
-      : `(m.${name} !== undefined && m.${name} !== ${literal(field.fallback)})`
+    const isSet = (name: string, field: AnyField): string =>
+      field.type.kind === 'array'
+        ? `(m.${name} !== undefined && m.${name}.length > 0)`
+        : `(m.${name} !== undefined && m.${name} !== ${literal(field.fallback)})`
     return [
       `w.uvarint(${tagged.map(([name, field]) => `(${isSet(name, field)} ? 1 : 0)`).join(' + ')})`,
-      ...tagged.map(([name, field, tag]) => `if (${isSet(name, field)}) w.tagged(${tag}, m.${name}, ${this.define('w, v', this.value('v', field))})`)
+      ...tagged.map(([name, field, tag]) =>
+        `if (${isSet(name, field)}) w.tagged(${tag}, m.${name}, ${this.define('w, v', this.value('v', field))})`
+      )
     ]
   }
 
@@ -181,13 +199,23 @@ class WriterSource extends Source {
     if (type.kind === 'string' || type.kind === 'byteString') return [`w.${this.method(type.kind, field)}(${name})`]
     if (type.kind === 'struct') {
       const write = `${this.struct(type.fields)}(w, ${name})`
-      return [field.isNullable(this.target.version) && field.tag === undefined ? `if (${name} === null) w.int8(-1); else { w.int8(1); ${write} }` : write]
+      return [
+        field.isNullable(this.target.version) && field.tag === undefined
+          ? `if (${name} === null) w.int8(-1); else { w.int8(1); ${write} }`
+          : write
+      ]
     }
     if (type.kind !== 'array') return [`w.${type.kind}(${name})`]
     const { version, flexible } = this.target
     const element = this.define('w, v', this.value('v', type.element))
-    const elements = `{ w.${flexible ? 'compactCount' : 'count'}(${name}.length); for (let i = 0; i < ${name}.length; i++) ${element}(w, ${name}[i]) }`
-    return [field.isNullable(version) ? `if (${name} === null) ${flexible ? 'w.compactCount(-1)' : 'w.count(-1)'}; else ${elements}` : elements]
+    const elements = `{ w.${
+      flexible ? 'compactCount' : 'count'
+    }(${name}.length); for (let i = 0; i < ${name}.length; i++) ${element}(w, ${name}[i]) }`
+    return [
+      field.isNullable(version)
+        ? `if (${name} === null) ${flexible ? 'w.compactCount(-1)' : 'w.count(-1)'}; else ${elements}`
+        : elements
+    ]
   }
 }
 

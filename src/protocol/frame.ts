@@ -74,7 +74,13 @@ export function readRequest<Request extends Fields> (reader: Reader, codec: Code
 }
 
 /** Appends a whole response frame. */
-export function writeResponse<A extends AnyApi> (writer: Writer, api: A, version: number, correlationId: number, response: ResponseOf<A>): void {
+export function writeResponse<A extends AnyApi> (
+  writer: Writer,
+  api: A,
+  version: number,
+  correlationId: number,
+  response: ResponseOf<A>
+): void {
   const codec = api.codec(version)
   assert(codec !== undefined, 'answers are written in versions that we advertise')
   writer.beginFrame()

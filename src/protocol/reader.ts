@@ -101,7 +101,9 @@ export class Reader {
     const high = this.int32()
     const low = this.int32() >>> 0
     // Below -2^21 only -2^53 and less; that one number is refused as well.
-    if (high >= 0x200000 || high < -0x200000 || (high === -0x200000 && low === 0)) throw new ProtocolError('an int64 is not a safe integer')
+    if (high >= 0x200000 || high < -0x200000 || (high === -0x200000 && low === 0)) {
+      throw new ProtocolError('an int64 is not a safe integer')
+    }
     return high * 0x100000000 + low
   }
 
@@ -147,8 +149,10 @@ export class Reader {
     const w3 = b[i + 12]! << 24 | b[i + 13]! << 16 | b[i + 14]! << 8 | b[i + 15]!
     const slot = (w0 ^ w1 ^ w2 ^ w3) & (internSlots - 1)
     const known = uuids[slot]
-    if (known !== undefined && uuidWords[slot * 4] === w0 && uuidWords[slot * 4 + 1] === w1 &&
-      uuidWords[slot * 4 + 2] === w2 && uuidWords[slot * 4 + 3] === w3) return known
+    if (
+      known !== undefined && uuidWords[slot * 4] === w0 && uuidWords[slot * 4 + 1] === w1 &&
+      uuidWords[slot * 4 + 2] === w2 && uuidWords[slot * 4 + 3] === w3
+    ) return known
     const text = hexWord(w0) + hexWord(w1) + hexWord(w2) + hexWord(w3)
     uuids[slot] = text
     uuidWords[slot * 4] = w0
@@ -247,7 +251,9 @@ export class Reader {
   }
 
   #elements (count: number, elementBytesMin: number): number {
-    if (count * elementBytesMin > this.end - this.position) throw new ProtocolError(`an array of ${count} elements in ${this.remaining} bytes`)
+    if (count * elementBytesMin > this.end - this.position) {
+      throw new ProtocolError(`an array of ${count} elements in ${this.remaining} bytes`)
+    }
     this.#elementsLeft -= count
     if (this.#elementsLeft < 0) throw new ProtocolError(`more than ${elementsMax} array elements in one frame`)
     return count

@@ -18,9 +18,21 @@
 export const zeroUuid = '0'.repeat(32)
 
 export type Type =
-  | { readonly kind: 'bool' | 'int8' | 'int16' | 'uint16' | 'int32' | 'int64' | 'saturatedInt64' | 'uuid' | 'string' | 'byteString' }
-  | { readonly kind: 'array', readonly element: AnyField }
-  | { readonly kind: 'struct', readonly fields: Fields }
+  {
+    readonly kind:
+      'bool' |
+      'int8' |
+      'int16' |
+      'uint16' |
+      'int32' |
+      'int64' |
+      'saturatedInt64' |
+      'uuid' |
+      'string' |
+      'byteString'
+  } |
+  { readonly kind: 'array', readonly element: AnyField } |
+  { readonly kind: 'struct', readonly fields: Fields }
 
 export type AnyField = Field<any, any, boolean>
 export type Fields = Readonly<Record<string, AnyField>>
@@ -109,7 +121,15 @@ export type WriteOf<F extends Fields> =
   { readonly [K in OptionalKeys<F>]?: F[K]['types']['write'] | undefined }
 
 function field<Read, Write = Read> (type: Type, fallback: unknown): Field<Read, Write> {
-  return new Field({ type, first: 0, last: Infinity, nullableFirst: Infinity, nullableLast: -1, tag: undefined, fallback })
+  return new Field({
+    type,
+    first: 0,
+    last: Infinity,
+    nullableFirst: Infinity,
+    nullableLast: -1,
+    tag: undefined,
+    fallback
+  })
 }
 
 export const bool = (): Field<boolean> => field({ kind: 'bool' }, false)
@@ -129,7 +149,8 @@ export const string = (): Field<string> => field({ kind: 'string' }, '')
 /** Bytes, among them record batches: a view when read, taken by reference when written and large. */
 export const byteString = (): Field<Uint8Array> => field({ kind: 'byteString' }, new Uint8Array(0))
 
-export const struct = <const F extends Fields>(fields: F): Field<ReadOf<F>, WriteOf<F>> => field({ kind: 'struct', fields }, null)
+export const struct = <const F extends Fields>(fields: F): Field<ReadOf<F>, WriteOf<F>> =>
+  field({ kind: 'struct', fields }, null)
 
 export function array<const F extends Fields> (element: F): Field<Array<ReadOf<F>>, ReadonlyArray<WriteOf<F>>>
 export function array<Read, Write> (element: Field<Read, Write, boolean>): Field<Read[], readonly Write[]>

@@ -25,7 +25,10 @@ const shownLength = 20
 let lastUuid = ''
 const lastUuidBytes = new Uint8Array(16)
 /** The value of each hex digit by its character code; above 0x0f for what is none. */
-const hexDigits = Uint8Array.from({ length: 128 }, (_, code) => '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase()))
+const hexDigits = Uint8Array.from(
+  { length: 128 },
+  (_, code) => '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase())
+)
 
 /** What becomes of a text that is too long for the protocol. */
 export type LongText = 'refuse' | 'cut'
@@ -81,7 +84,9 @@ export class Writer {
   endFrame (): this {
     assert(this.#framePosition !== -1, 'no frame is open')
     const bytes = this.bytes - this.#frameStart
-    if (bytes > frameBytesMax) throw new RangeError(`a message of ${bytes} bytes is too long: Kafka's protocol allows ${frameBytesMax}`)
+    if (bytes > frameBytesMax) {
+      throw new RangeError(`a message of ${bytes} bytes is too long: Kafka's protocol allows ${frameBytesMax}`)
+    }
     this.#frameBlock.writeInt32BE(bytes, this.#framePosition)
     this.#framePosition = -1
     return this
@@ -235,7 +240,7 @@ export class Writer {
   }
 
   /** One tagged field. Rare, so its length is found by writing it to a side. */
-  tagged <T>(tag: number, value: T, write: (writer: Writer, value: T) => void): void {
+  tagged<T> (tag: number, value: T, write: (writer: Writer, value: T) => void): void {
     const side = new Writer(256, this.#longText)
     write(side, value)
     this.uvarint(tag)
@@ -275,9 +280,17 @@ export class Writer {
   }
 
   #cut (value: string, length: number): string {
-    if (this.#longText === 'refuse') throw new RangeError(`"${value.slice(0, shownLength)}…" is too long: it has ${length} bytes, and Kafka's protocol allows ${stringBytesMax}`)
+    if (this.#longText === 'refuse') {
+      throw new RangeError(
+        `"${
+          value.slice(0, shownLength)
+        }…" is too long: it has ${length} bytes, and Kafka's protocol allows ${stringBytesMax}`
+      )
+    }
     // As a stream: the character that the cut went through is left out.
-    return new TextDecoder('utf-8', { ignoreBOM: true }).decode(Buffer.from(value).subarray(0, stringBytesMax), { stream: true })
+    return new TextDecoder('utf-8', { ignoreBOM: true }).decode(Buffer.from(value).subarray(0, stringBytesMax), {
+      stream: true
+    })
   }
 
   #text (value: string, length: number): void {

@@ -50,13 +50,19 @@ export class Amnesia {
     this.#windows = how === undefined ? 0 : how === 'surely' ? Infinity : windowsMax
   }
 
-  get lasts (): boolean { return this.#windows > 0 && this.#patience > 0 }
+  get lasts (): boolean {
+    return this.#windows > 0 && this.#patience > 0
+  }
 
   /** It has surely lost something, and does not have it again. */
-  get isSure (): boolean { return this.#windows === Infinity }
+  get isSure (): boolean {
+    return this.#windows === Infinity
+  }
 
   /** It may vote, if its amnesia is over, but is not to lead. */
-  get yields (): boolean { return this.#yieldTicks > 0 }
+  get yields (): boolean {
+    return this.#yieldTicks > 0
+  }
 
   /**
    * @param configuration  the newest that is known here
@@ -78,7 +84,9 @@ export class Amnesia {
     if (isWanted && this.favours(own)) this.#windows = 0
     else if (isWanted) this.#wait()
     else if (allVoters) this.#windows--
-    else if (this.#windows !== Infinity && (hasQuorum(configuration, isHeard) || hasQuorum(votersOnly(meant), isHeard))) this.#patience--
+    else if (
+      this.#windows !== Infinity && (hasQuorum(configuration, isHeard) || hasQuorum(votersOnly(meant), isHeard))
+    ) this.#patience--
     this.#heard.clear()
   }
 
@@ -121,6 +129,7 @@ export class Amnesia {
   /** Whether somebody whose log ends so gets this vote while amnesia lasts. */
   favours (end: LogEnd): boolean {
     const isShorter = (other: LogEnd): boolean => isLonger(other, end)
-    return this.#windows !== Infinity && this.#wanted >= patienceMax && ![...this.#wholeBefore.values(), ...this.#whole.values()].some(isShorter)
+    return this.#windows !== Infinity && this.#wanted >= patienceMax &&
+      ![...this.#wholeBefore.values(), ...this.#whole.values()].some(isShorter)
   }
 }

@@ -67,8 +67,17 @@ export class Candidacy {
     const answers = role === 'pre-candidate' ? this.#preVotes : this.#votes
     for (const to of membersOf(current)) {
       if (to === self || !isVoter(current, to) || answers.has(to)) continue
-      if (role === 'pre-candidate') this.#raft.send({ kind: 'pre-vote', from: self, to, term: term + 1 as Term, round: this.#round, lastTerm, endOffset })
-      else this.#raft.send({ kind: 'vote', from: self, to, term, lastTerm, endOffset, transfer: this.#transferred })
+      if (role === 'pre-candidate') {
+        this.#raft.send({
+          kind: 'pre-vote',
+          from: self,
+          to,
+          term: term + 1 as Term,
+          round: this.#round,
+          lastTerm,
+          endOffset
+        })
+      } else this.#raft.send({ kind: 'vote', from: self, to, term, lastTerm, endOffset, transfer: this.#transferred })
     }
   }
 
@@ -81,13 +90,17 @@ export class Candidacy {
   count (message: PreVoted | Voted): void {
     const { kind, from, term, granted } = message
     if (kind === 'voted') this.#votes.add(from, granted)
-    else if (message.round === this.#round && (!granted || term === this.#raft.term + 1)) this.#preVotes.add(from, granted)
+    else if (message.round === this.#round && (!granted || term === this.#raft.term + 1)) {
+      this.#preVotes.add(from, granted)
+    }
   }
 
   /** Somebody who is there has not answered yet. */
   get #isOpen (): boolean {
     const { configurations: { current } } = this.#raft
-    return membersOf(current).some(member => isVoter(current, member) && !this.#votes.has(member) && !this.#raft.isDown(member))
+    return membersOf(current).some(member =>
+      isVoter(current, member) && !this.#votes.has(member) && !this.#raft.isDown(member)
+    )
   }
 
   /** What came of it: `electable` would be elected if it stood now; undefined: nothing yet. */
@@ -111,7 +124,7 @@ class Tally {
   }
 
   add (member: MemberId, granted: boolean): void {
-    (granted ? this.#granted : this.#denied).add(member)
+    ;(granted ? this.#granted : this.#denied).add(member)
   }
 
   has (member: MemberId): boolean {

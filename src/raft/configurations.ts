@@ -34,12 +34,18 @@ export class Configurations {
     this.version++
   }
 
-  get entries (): readonly ConfigurationEntry[] { return this.#entries }
+  get entries (): readonly ConfigurationEntry[] {
+    return this.#entries
+  }
 
-  get current (): Configuration { return this.#entries.at(-1)!.configuration }
+  get current (): Configuration {
+    return this.#entries.at(-1)!.configuration
+  }
 
   /** Where the present one stands. */
-  get offset (): Offset { return this.#entries.at(-1)!.offset }
+  get offset (): Offset {
+    return this.#entries.at(-1)!.offset
+  }
 
   append (offset: Offset, configuration: Configuration): void {
     // A log that is read again at a start brings some that are known already.

@@ -40,13 +40,19 @@ export class Follower {
   get established (): boolean {
     if (this.#established || !this.#heard) return this.#established
     const { highWatermark, log, term } = this.#raft
-    this.#established = highWatermark === 0 ? this.#committed === 0 && log.endOffset === 0 : log.termAt(highWatermark - 1 as Offset) === term
+    this.#established = highWatermark === 0
+      ? this.#committed === 0 && log.endOffset === 0
+      : log.termAt(highWatermark - 1 as Offset) === term
     return this.#established
   }
 
   /** A term begins, or its leader is gone: nothing is verified any more. */
   begin (): void {
-    this.#verified = this.#acknowledged = this.#mark = this.#recoveredAt = none
+    this.#verified =
+      this.#acknowledged =
+      this.#mark =
+      this.#recoveredAt =
+        none
     this.#committed = 0 as Offset
     this.#heard = this.#established = false
   }
@@ -82,7 +88,10 @@ export class Follower {
     // What lies below the log's start is every leader's. Behind what is verified may be left what an older leader could not
     // commit: it harms nobody until this one writes again.
     const verified = Math.max(this.#verified, log.startOffset) as Offset
-    if (message.quiesce && message.sentEnd === verified && log.durableEnd >= verified && this.#raft.highWatermark === verified) {
+    if (
+      message.quiesce && message.sentEnd === verified && log.durableEnd >= verified &&
+      this.#raft.highWatermark === verified
+    ) {
       // The leader has committed all that it has, and it is here.
       this.#established = true
       this.#raft.caughtUp()
@@ -195,13 +204,33 @@ export class Follower {
     const endOffset = Math.min(this.#verified, log.durableEnd) as Offset
     this.#acknowledged = endOffset
     const amnesia = this.#raft.amnesia || this.#raft.port.isAmnesiaNoted()
-    this.#raft.send({ kind: 'entries-appended', from, to, term, rejected: false, endOffset, offset: this.#verified, hintTerm: 0 as Term, amnesia })
+    this.#raft.send({
+      kind: 'entries-appended',
+      from,
+      to,
+      term,
+      rejected: false,
+      endOffset,
+      offset: this.#verified,
+      hintTerm: 0 as Term,
+      amnesia
+    })
   }
 
   #reject ({ from: to, offset, previousTerm }: AppendEntries): void {
     const { self: from, term, log } = this.#raft
     const hint = log.epochEnd(previousTerm)
     const endOffset = Math.min(hint?.endOffset ?? log.startOffset, log.endOffset) as Offset
-    this.#raft.send({ kind: 'entries-appended', from, to, term, rejected: true, endOffset, offset, hintTerm: hint?.term ?? 0 as Term, amnesia: false })
+    this.#raft.send({
+      kind: 'entries-appended',
+      from,
+      to,
+      term,
+      rejected: true,
+      endOffset,
+      offset,
+      hintTerm: hint?.term ?? 0 as Term,
+      amnesia: false
+    })
   }
 }

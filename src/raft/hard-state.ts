@@ -22,7 +22,9 @@ export class HardState {
     this.vote = vote
   }
 
-  get isUnsaved (): boolean { return this.#unsaved }
+  get isUnsaved (): boolean {
+    return this.#unsaved
+  }
 
   remember (term: Term, vote: MemberId): void {
     this.term = term

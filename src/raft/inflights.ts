@@ -21,8 +21,12 @@ export class Inflights {
     this.#sizes = new Float64Array(this.#countMax)
   }
 
-  get count (): number { return this.#count }
-  get bytes (): number { return this.#bytes }
+  get count (): number {
+    return this.#count
+  }
+  get bytes (): number {
+    return this.#bytes
+  }
 
   /** One more message would be too many. The last one may go beyond the bytes allowed: a single batch can be larger than that. */
   get full (): boolean {

@@ -79,7 +79,11 @@ export class Membership {
     const learning = [...new Set([...target.voters, ...target.learners])].filter(member => !voters.includes(member))
     if (!same(learning, learners)) return from(target, { voters, outgoing: [], learners: learning })
     if (same(target.voters, voters)) return isFollowed(target, present) ? undefined : from(target, present)
-    return from(target, { voters: target.voters, outgoing: voters, learners: target.learners.filter(member => !target.voters.includes(member)) })
+    return from(target, {
+      voters: target.voters,
+      outgoing: voters,
+      learners: target.learners.filter(member => !target.voters.includes(member))
+    })
   }
 
   /**

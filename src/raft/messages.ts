@@ -110,4 +110,13 @@ export interface TimeoutNow extends Between {
 }
 
 export type RaftMessage =
-  | PreVote | PreVoted | Vote | Voted | AppendEntries | EntriesAppended | Heartbeat | HeartbeatAnswered | ResetLog | TimeoutNow
+  PreVote |
+  PreVoted |
+  Vote |
+  Voted |
+  AppendEntries |
+  EntriesAppended |
+  Heartbeat |
+  HeartbeatAnswered |
+  ResetLog |
+  TimeoutNow

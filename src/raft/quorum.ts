@@ -33,7 +33,10 @@ export function quorumEnd (ends: readonly Offset[]): Offset {
  * highWatermark(votersOnly([1]), () => 42, 43, 39)                                 // 42: a single voter, whatever its term
  */
 export function highWatermark (
-  configuration: Configuration, durableEnd: (member: MemberId) => Offset, termStart: Offset, current: Offset
+  configuration: Configuration,
+  durableEnd: (member: MemberId) => Offset,
+  termStart: Offset,
+  current: Offset
 ): Offset {
   const { voters, outgoing } = configuration
   const single = voters.length === 1 && !isJoint(configuration)

@@ -90,19 +90,27 @@ export class Raft {
 
   // ---- what is asked of it
 
-  get term (): Term { return this.#hardState.term }
+  get term (): Term {
+    return this.#hardState.term
+  }
 
-  get vote (): MemberId { return this.#hardState.vote }
+  get vote (): MemberId {
+    return this.#hardState.vote
+  }
 
   /** Its part as leader; undefined while it is none. */
-  get leading (): Leader | undefined { return this.#leading }
+  get leading (): Leader | undefined {
+    return this.#leading
+  }
 
   /** The present high watermark was learnt in the present term: what an earlier leader committed is below it. */
   get established (): boolean {
     return this.#leading !== undefined ? this.#leading.established : this.#follower.established
   }
 
-  get isOnlyVoter (): boolean { return isOnlyVoter(this.configurations.current, this.self) }
+  get isOnlyVoter (): boolean {
+    return isOnlyVoter(this.configurations.current, this.self)
+  }
 
   /** Batches may be appended here now. */
   get canAppend (): boolean {
@@ -151,13 +159,19 @@ export class Raft {
     const tentative = message.kind === 'pre-voted' && message.granted
     if (message.term > this.term && !tentative) {
       // The vote is saved together with the term: one write.
-      const vote = message.kind === 'vote' && this.#mayVoteFor(message) && this.#isUpToDate(message) ? message.from : nobody
+      const vote = message.kind === 'vote' && this.#mayVoteFor(message) && this.#isUpToDate(message)
+        ? message.from
+        : nobody
       this.becomeFollower(message.term, nobody, vote)
     }
     switch (message.kind) {
-      case 'vote': this.#answerVote(message); break
+      case 'vote':
+        this.#answerVote(message)
+        break
       case 'pre-voted':
-      case 'voted': this.#countVote(message); break
+      case 'voted':
+        this.#countVote(message)
+        break
       case 'append-entries':
       case 'heartbeat':
       case 'reset-log':
@@ -287,9 +301,13 @@ export class Raft {
     this.#amnesia.end()
   }
 
-  get amnesia (): boolean { return this.#amnesia.lasts }
+  get amnesia (): boolean {
+    return this.#amnesia.lasts
+  }
 
-  isDown (member: MemberId): boolean { return this.#down.has(member) }
+  isDown (member: MemberId): boolean {
+    return this.#down.has(member)
+  }
 
   // ---- elections
 
@@ -298,7 +316,8 @@ export class Raft {
    * end yet need its vote. It counts for nothing in its own election.
    */
   get #mayLead (): boolean {
-    return this.#canLead && !this.amnesia && !this.#amnesia.yields && this.configurations.entries.some(({ configuration }) => isVoter(configuration, this.self))
+    return this.#canLead && !this.amnesia && !this.#amnesia.yields &&
+      this.configurations.entries.some(({ configuration }) => isVoter(configuration, this.self))
   }
 
   /** Its log takes batches; or nobody's seems to, and with a leader there are at least reads. */
@@ -313,12 +332,14 @@ export class Raft {
    */
   #mayVoteFor (candidate: PreVote | Vote): boolean {
     if (this.#amnesia.isSure && candidate.from === this.otherOfTwo) return true
-    return (!this.amnesia || this.#amnesia.favours(candidate)) && this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))
+    return (!this.amnesia || this.#amnesia.favours(candidate)) &&
+      this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))
   }
 
   /** A leader is there: who asks for votes now was only cut off from it. */
   get #hearsFromLeader (): boolean {
-    return this.timing.checkQuorum && this.leader !== nobody && (this.role === 'leader' || this.#elapsed < this.timing.electionTicks)
+    return this.timing.checkQuorum && this.leader !== nobody &&
+      (this.role === 'leader' || this.#elapsed < this.timing.electionTicks)
   }
 
   #drawTimeout (): void {
@@ -360,7 +381,17 @@ export class Raft {
     if (!members.includes(this.self)) return
     // Amnesia waits for a word of everybody who may have a vote, also of those who do not know this member.
     for (const to of this.amnesia ? new Set([...members, ...this.meant]) : members) {
-      if (to !== this.self) this.send({ kind: 'pre-vote', from: this.self, to, term: this.term + 1 as Term, round: 0, lastTerm: 0 as Term, endOffset: 0 as Offset })
+      if (to !== this.self) {
+        this.send({
+          kind: 'pre-vote',
+          from: this.self,
+          to,
+          term: this.term + 1 as Term,
+          round: 0,
+          lastTerm: 0 as Term,
+          endOffset: 0 as Offset
+        })
+      }
     }
   }
 
@@ -381,10 +412,18 @@ export class Raft {
       } else if (this.#hearsFromLeader) return
     }
     // Of two that ask at the same moment, with the same log, one lets the other win: else both stand, and neither is elected.
-    const isFirst = this.role === 'pre-candidate' && this.#elapsed < this.timing.heartbeatTicks && this.self < message.from && !isLonger(message, this.log)
+    const isFirst = this.role === 'pre-candidate' && this.#elapsed < this.timing.heartbeatTicks &&
+      this.self < message.from && !isLonger(message, this.log)
     const granted = message.term > this.term && !isFirst && this.#mayVoteFor(message) && this.#isUpToDate(message)
     // A refusal carries the term here, so that who lags behind catches up with it.
-    this.send({ kind: 'pre-voted', from: this.self, to: message.from, term: granted ? message.term : this.term, round: message.round, granted })
+    this.send({
+      kind: 'pre-voted',
+      from: this.self,
+      to: message.from,
+      term: granted ? message.term : this.term,
+      round: message.round,
+      granted
+    })
   }
 
   #answerVote (message: Vote): void {
@@ -408,9 +447,12 @@ export class Raft {
         if (this.#canLead) this.#becomeLeader()
         else this.becomeFollower(this.term, nobody)
         break
-      case 'electable': this.#beginElection('candidate', false); break
+      case 'electable':
+        this.#beginElection('candidate', false)
+        break
       // The next try comes with the timeout, or from somebody else.
-      case 'lost': this.#follow(nobody)
+      case 'lost':
+        this.#follow(nobody)
     }
   }
 
@@ -438,7 +480,13 @@ export class Raft {
       case 'heartbeat':
       case 'reset-log':
         this.send({
-          kind: 'heartbeat-answered', from: this.self, to: message.from, term: this.term, sentEnd: 0 as Offset, endOffset: 0 as Offset, readRound: 0
+          kind: 'heartbeat-answered',
+          from: this.self,
+          to: message.from,
+          term: this.term,
+          sentEnd: 0 as Offset,
+          endOffset: 0 as Offset,
+          readRound: 0
         })
         break
       case 'vote':
@@ -472,6 +520,8 @@ export class Raft {
     const { voters, outgoing, learners } = this.configurations.current
     const joint = isJoint(this.configurations.current) ? ` out ${outgoing.join(',')}` : ''
     const learning = learners.length > 0 ? ` learning ${learners.join(',')}` : ''
-    return `${this.self} ${this.role} term ${this.term} leader ${this.leader} end ${this.log.endOffset} hw ${this.highWatermark} voters ${voters.join(',')}${joint}${learning}`
+    return `${this.self} ${this.role} term ${this.term} leader ${this.leader} end ${this.log.endOffset} hw ${this.highWatermark} voters ${
+      voters.join(',')
+    }${joint}${learning}`
   }
 }

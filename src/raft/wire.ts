@@ -111,7 +111,11 @@ export function writeRaftMessage (message: RaftMessage, bytes: Uint8Array, view:
   return offset + fixedBytes[code]!
 }
 
-function writeEnd (view: DataView, offset: number, { endOffset, lastTerm }: { endOffset: Offset, lastTerm: Term }): void {
+function writeEnd (
+  view: DataView,
+  offset: number,
+  { endOffset, lastTerm }: { endOffset: Offset, lastTerm: Term }
+): void {
   view.setFloat64(offset + 16, endOffset, true)
   view.setInt32(offset + 24, lastTerm, true)
 }
@@ -141,7 +145,12 @@ function writeEntries (message: AppendEntries, bytes: Uint8Array, view: DataView
  * @param view  of the same memory as `bytes`
  * @returns undefined: this is no message, or not a whole one
  */
-export function readRaftMessage (bytes: Uint8Array, view: DataView, start: number, end: number): RaftMessage | undefined {
+export function readRaftMessage (
+  bytes: Uint8Array,
+  view: DataView,
+  start: number,
+  end: number
+): RaftMessage | undefined {
   if (end - start < headerBytes) return undefined
   const code = bytes[start]!
   const fixed = code === 0 ? undefined : fixedBytes[code]
@@ -153,16 +162,27 @@ export function readRaftMessage (bytes: Uint8Array, view: DataView, start: numbe
   return readKind(code, flag, round, bytes, view, start, end)
 }
 
-function readKind (code: number, flags: number, round: number, bytes: Uint8Array, view: DataView, start: number, end: number): RaftMessage | undefined {
+function readKind (
+  code: number,
+  flags: number,
+  round: number,
+  bytes: Uint8Array,
+  view: DataView,
+  start: number,
+  end: number
+): RaftMessage | undefined {
   const from = view.getInt32(start + 4, true) as MemberId
   const to = view.getInt32(start + 8, true) as MemberId
   const term = view.getInt32(start + 12, true) as Term
   if (from < 1 || to < 1 || term < 0) return undefined
   const flag = flags === 1
   switch (code) {
-    case Code['pre-voted']: return { kind: 'pre-voted', from, to, term, round, granted: flag }
-    case Code.voted: return { kind: 'voted', from, to, term, granted: flag }
-    case Code['timeout-now']: return { kind: 'timeout-now', from, to, term }
+    case Code['pre-voted']:
+      return { kind: 'pre-voted', from, to, term, round, granted: flag }
+    case Code.voted:
+      return { kind: 'voted', from, to, term, granted: flag }
+    case Code['timeout-now']:
+      return { kind: 'timeout-now', from, to, term }
   }
   const first = view.getFloat64(start + 16, true) as Offset
   if (!isOffset(first)) return undefined
@@ -177,18 +197,63 @@ function readKind (code: number, flags: number, round: number, bytes: Uint8Array
   if (code === Code.heartbeat || code === Code['heartbeat-answered'] || code === Code['append-entries']) {
     const third = view.getFloat64(start + 32, true) as Offset
     if (!isOffset(third)) return undefined
-    if (code === Code.heartbeat) return { kind: 'heartbeat', from, to, term, highWatermark: first, sentEnd: second, readRound: third, quiesce: flag }
-    if (code === Code['heartbeat-answered']) return { kind: 'heartbeat-answered', from, to, term, sentEnd: first, endOffset: second, readRound: third }
+    if (code === Code.heartbeat) {
+      return {
+        kind: 'heartbeat',
+        from,
+        to,
+        term,
+        highWatermark: first,
+        sentEnd: second,
+        readRound: third,
+        quiesce: flag
+      }
+    }
+    if (code === Code['heartbeat-answered']) {
+      return { kind: 'heartbeat-answered', from, to, term, sentEnd: first, endOffset: second, readRound: third }
+    }
     const previousTerm = view.getInt32(start + 40, true) as Term
     const entryTerm = view.getInt32(start + 44, true) as Term
     const batches = readPieces(bytes, view, start + 48, end)
     if (previousTerm < 0 || entryTerm < 0 || third < first || batches === undefined) return undefined
-    return { kind: 'append-entries', from, to, term, offset: first, previousTerm, endOffset: third, entryTerm, highWatermark: second, batches }
+    return {
+      kind: 'append-entries',
+      from,
+      to,
+      term,
+      offset: first,
+      previousTerm,
+      endOffset: third,
+      entryTerm,
+      highWatermark: second,
+      batches
+    }
   }
   const otherTerm = view.getInt32(start + 32, true) as Term
   if (otherTerm < 0) return undefined
-  if (code === Code['entries-appended']) return { kind: 'entries-appended', from, to, term, rejected: flag, endOffset: first, offset: second, hintTerm: otherTerm, amnesia: flags === 2 }
-  return { kind: 'reset-log', from, to, term, offset: first, previousTerm: otherTerm, highWatermark: second, state: bytes.subarray(start + 36, end) }
+  if (code === Code['entries-appended']) {
+    return {
+      kind: 'entries-appended',
+      from,
+      to,
+      term,
+      rejected: flag,
+      endOffset: first,
+      offset: second,
+      hintTerm: otherTerm,
+      amnesia: flags === 2
+    }
+  }
+  return {
+    kind: 'reset-log',
+    from,
+    to,
+    term,
+    offset: first,
+    previousTerm: otherTerm,
+    highWatermark: second,
+    state: bytes.subarray(start + 36, end)
+  }
 }
 
 function readPieces (bytes: Uint8Array, view: DataView, start: number, end: number): Uint8Array[] | undefined {

@@ -35,11 +35,16 @@ export class UnpackedSizeError extends CompressionError {}
 /** Returns the compressed bytes: gzip, a raw snappy block, an LZ4 frame with independent blocks, a zstd frame; the input itself for `none`. */
 export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
   switch (codec) {
-    case Codec.none: return bytes
-    case Codec.gzip: return gzipSync(bytes)
-    case Codec.snappy: return loadSnappy().compressSync(bytes)
-    case Codec.lz4: return loadLz4().compressFrameSync(asBuffer(bytes))
-    case Codec.zstd: return zstdCompressSync(bytes)
+    case Codec.none:
+      return bytes
+    case Codec.gzip:
+      return gzipSync(bytes)
+    case Codec.snappy:
+      return loadSnappy().compressSync(bytes)
+    case Codec.lz4:
+      return loadLz4().compressFrameSync(asBuffer(bytes))
+    case Codec.zstd:
+      return zstdCompressSync(bytes)
   }
 }
 
@@ -57,11 +62,21 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
   let content: Uint8Array | undefined
   try {
     switch (codec) {
-      case Codec.none: content = bytes; break
-      case Codec.gzip: content = gunzipSync(bytes, { maxOutputLength }); break
-      case Codec.snappy: content = unsnap(bytes, bytesMax); break
-      case Codec.lz4: content = unlz4(bytes, bytesMax); break
-      case Codec.zstd: content = zstdDecompressSync(bytes, { maxOutputLength }); break
+      case Codec.none:
+        content = bytes
+        break
+      case Codec.gzip:
+        content = gunzipSync(bytes, { maxOutputLength })
+        break
+      case Codec.snappy:
+        content = unsnap(bytes, bytesMax)
+        break
+      case Codec.lz4:
+        content = unlz4(bytes, bytesMax)
+        break
+      case Codec.zstd:
+        content = zstdDecompressSync(bytes, { maxOutputLength })
+        break
     }
   } catch (error) {
     if (error instanceof CompressionError) throw error

@@ -24,9 +24,9 @@ interface GroupConfiguration {
 }
 
 export type ControlRecord =
-  | { readonly type: typeof ControlType.leaderChange }
-  | GroupConfiguration & { readonly type: typeof ControlType.configuration }
-  | { readonly type: typeof ControlType.logStart, readonly offset: number }
+  { readonly type: typeof ControlType.leaderChange } |
+  GroupConfiguration & { readonly type: typeof ControlType.configuration } |
+  { readonly type: typeof ControlType.logStart, readonly offset: number }
 
 function controlBatch (type: number, value: Uint8Array): Uint8Array {
   const key = new Uint8Array(4)
@@ -54,7 +54,10 @@ export function leaderChangeBatch (leader: number, voters: readonly number[]): U
 }
 
 export function configurationBatch ({ voters, outgoing, learners, generation }: GroupConfiguration): Uint8Array {
-  return controlBatch(ControlType.configuration, encode({ voters, outgoing, learners, ...generation === undefined ? {} : { generation } }))
+  return controlBatch(
+    ControlType.configuration,
+    encode({ voters, outgoing, learners, ...generation === undefined ? {} : { generation } })
+  )
 }
 
 export function logStartBatch (offset: number): Uint8Array {
@@ -69,9 +72,13 @@ export function controlRecordOf (batch: Uint8Array): ControlRecord | undefined {
   if (key === undefined || key === null || key.length < 4) return undefined
   const type = new DataView(key.buffer, key.byteOffset).getInt16(2)
   switch (type) {
-    case ControlType.leaderChange: return { type }
-    case ControlType.configuration: return { type, ...decode<GroupConfiguration>(record!.value!) }
-    case ControlType.logStart: return { type, offset: decode<{ offset: number }>(record!.value!).offset }
-    default: return undefined
+    case ControlType.leaderChange:
+      return { type }
+    case ControlType.configuration:
+      return { type, ...decode<GroupConfiguration>(record!.value!) }
+    case ControlType.logStart:
+      return { type, offset: decode<{ offset: number }>(record!.value!).offset }
+    default:
+      return undefined
   }
 }

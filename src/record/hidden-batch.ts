@@ -9,7 +9,15 @@
 import { ControlType } from './control-types.ts'
 import { type BatchHeader, writeHeader } from './frame-records.ts'
 import {
-  baseSequenceOf, batchHeaderBytes, isControl, isHidden, lastOffsetDeltaOf, maxTimestampOf, producerEpochOf, producerIdOf, stamp
+  baseSequenceOf,
+  batchHeaderBytes,
+  isControl,
+  isHidden,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  producerEpochOf,
+  producerIdOf,
+  stamp
 } from './record-batch.ts'
 import { varintLength, writeVarint } from './varint.ts'
 
@@ -31,12 +39,17 @@ export interface HiddenFrame {
  * Makes a batch around a value that stands in `bytes` from {@link hiddenValueStart} to `valueEnd`, where one more byte is free.
  * @returns the batch, a view of `bytes`
  */
-export function frameHidden (bytes: Uint8Array, valueEnd: number, { type, offsets, timestampMs, producer }: HiddenFrame): Uint8Array {
+export function frameHidden (
+  bytes: Uint8Array,
+  valueEnd: number,
+  { type, offsets, timestampMs, producer }: HiddenFrame
+): Uint8Array {
   const valueBytes = valueEnd - hiddenValueStart
   const delta = offsets - 1
   // Attributes, time, key with its length, and no headers: a byte each but for the key.
   const recordBytes = 4 + keyBytes + varintLength(delta) + varintLength(valueBytes) + valueBytes
-  const start = hiddenValueStart - varintLength(valueBytes) - keyBytes - 1 - varintLength(delta) - 2 - varintLength(recordBytes) - batchHeaderBytes
+  const start = hiddenValueStart - varintLength(valueBytes) - keyBytes - 1 - varintLength(delta) - 2 -
+    varintLength(recordBytes) - batchHeaderBytes
   bytes[valueEnd] = 0
   const batch = bytes.subarray(start, valueEnd + 1)
   let at = writeVarint(recordBytes, batch, batchHeaderBytes)
@@ -59,7 +72,11 @@ export function frameHidden (bytes: Uint8Array, valueEnd: number, { type, offset
  * @param term       of the last batch that it stands for: the client names it in its next fetch
  */
 export function fillerBatch (offset: number, endOffset: number, term: number): Uint8Array {
-  const batch = frameHidden(new Uint8Array(hiddenValueStart + 1), hiddenValueStart, { type: ControlType.filler, offsets: endOffset - offset, timestampMs: -1 })
+  const batch = frameHidden(new Uint8Array(hiddenValueStart + 1), hiddenValueStart, {
+    type: ControlType.filler,
+    offsets: endOffset - offset,
+    timestampMs: -1
+  })
   stamp(batch, 0, offset, term)
   return batch
 }
@@ -78,7 +95,8 @@ export function repeatedBatch (batch: Uint8Array): Uint8Array {
 let valueStart = 0
 
 /** Returns which kind of hidden batch stands at `at`; -1 for other batches, and where no such record is. */
-export const hiddenTypeOf = (bytes: Uint8Array, at: number): number => isHidden(bytes, at) ? controlTypeOf(bytes, at) : -1
+export const hiddenTypeOf = (bytes: Uint8Array, at: number): number =>
+  isHidden(bytes, at) ? controlTypeOf(bytes, at) : -1
 
 /** As {@link hiddenTypeOf}, also for what ends a transaction. */
 export function controlTypeOf (bytes: Uint8Array, at: number): number {

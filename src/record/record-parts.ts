@@ -71,7 +71,12 @@ const parts = new RecordParts()
  * @param payload  the batch's records, uncompressed
  * @param kept     where each of them begins and ends in it: one or more
  */
-export function frameKept (batch: Uint8Array, payload: Uint8Array, kept: readonly number[], youngestMs: number): Uint8Array {
+export function frameKept (
+  batch: Uint8Array,
+  payload: Uint8Array,
+  kept: readonly number[],
+  youngestMs: number
+): Uint8Array {
   const lastDelta = lastOffsetDeltaOf(batch, 0)
   const lastStart = kept.at(-2)!
   const lastEnd = kept.at(-1)!

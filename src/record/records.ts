@@ -77,7 +77,7 @@ class RecordReader {
  * @param count    the header's record count
  * @throws RecordError  the payload does not hold `count` sound records
  */
-export function * readRecords (payload: Uint8Array, count: number): Generator<Record> {
+export function* readRecords (payload: Uint8Array, count: number): Generator<Record> {
   const reader = new RecordReader(payload, 0)
   for (let i = 0; i < count; i++) {
     const length = reader.varint()
@@ -181,10 +181,21 @@ export function encodeRecords (records: readonly RecordInput[]): Uint8Array<Arra
 /** Returns one whole batch around `payload`: encoded records, compressed if `input.attributes` says so. */
 export function frameBatch (input: BatchInput, payload: Uint8Array): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(batchHeaderBytes + payload.length)
-  const { records, attributes = 0, timestamp = -1, producerId: id = -1, producerEpoch: epoch = -1, baseSequence = -1 } = input
-  const maxTimestampMs = records.reduce((max, record) => Math.max(max, timestamp + (record.timestampDelta ?? 0)), timestamp)
+  const { records, attributes = 0, timestamp = -1, producerId: id = -1, producerEpoch: epoch = -1, baseSequence = -1 } =
+    input
+  const maxTimestampMs = records.reduce(
+    (max, record) => Math.max(max, timestamp + (record.timestampDelta ?? 0)),
+    timestamp
+  )
   bytes.set(payload, batchHeaderBytes)
-  writeHeader(bytes, { lastOffsetDelta: records.length - 1, count: records.length, timestampMs: timestamp, maxTimestampMs, attributes, producer: { id, epoch, baseSequence } })
+  writeHeader(bytes, {
+    lastOffsetDelta: records.length - 1,
+    count: records.length,
+    timestampMs: timestamp,
+    maxTimestampMs,
+    attributes,
+    producer: { id, epoch, baseSequence }
+  })
   stamp(bytes, 0, input.baseOffset ?? 0, input.term ?? -1)
   return bytes
 }

@@ -33,14 +33,23 @@ export interface Marker {
 }
 
 /** @param timestampMs  the leader's clock */
-export function markerBatch ({ producerId, epoch, number, isCommit, coordinatorTerm }: Marker, timestampMs: number): Uint8Array {
+export function markerBatch (
+  { producerId, epoch, number, isCommit, coordinatorTerm }: Marker,
+  timestampMs: number
+): Uint8Array {
   const batch = new Uint8Array(bytes)
   const view = new DataView(batch.buffer)
   batch.set(record.fields, record.start)
   view.setInt16(typeAt, isCommit ? ControlType.commit : ControlType.abort)
   view.setInt32(termAt, coordinatorTerm)
   view.setBigInt64(numberAt, BigInt(number))
-  return writeHeader(batch, { attributes, lastOffsetDelta: 0, count: 1, timestampMs, producer: { id: producerId, epoch, baseSequence: -1 } })
+  return writeHeader(batch, {
+    attributes,
+    lastOffsetDelta: 0,
+    count: 1,
+    timestampMs,
+    producer: { id: producerId, epoch, baseSequence: -1 }
+  })
 }
 
 export const isMarker = (batch: Uint8Array, at: number): boolean => isControl(batch, at) && isTransactional(batch, at)

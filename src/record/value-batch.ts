@@ -21,7 +21,9 @@ export class ValueBatch {
   #count = 0
 
   /** Of the batch so far. */
-  get bytes (): number { return this.#end }
+  get bytes (): number {
+    return this.#end
+  }
 
   add (value: Uint8Array): void {
     this.#makeRoom(recordBytesMax + value.length)
@@ -70,5 +72,7 @@ export class ValueBatch {
     this.#view = new DataView(bytes.buffer)
   }
 
-  #varint (value: number): void { this.#end = writeVarint(value, this.#bytes, this.#end) }
+  #varint (value: number): void {
+    this.#end = writeVarint(value, this.#bytes, this.#end)
+  }
 }

@@ -50,7 +50,9 @@ export class AmnesiaNotes {
   }
 
   async read (): Promise<AmnesiaNote | undefined> {
-    for (const note of ['surely', 'maybe'] as const) if (await this.#disk.stat(this.#path(note)) !== undefined) return note
+    for (const note of ['surely', 'maybe'] as const) {
+      if (await this.#disk.stat(this.#path(note)) !== undefined) return note
+    }
     return undefined
   }
 
@@ -75,14 +77,23 @@ export class AmnesiaNotes {
   }
 
   /** Where a damaged log that was given up waits. */
-  get damagedDirectory (): string { return `${this.#directory}.damaged` }
+  get damagedDirectory (): string {
+    return `${this.#directory}.damaged`
+  }
 
   /** Something may be lost from now on. */
-  readonly begun: Effect = { run: post => this.#next(async () => await this.write('maybe'), noted => post({ kind: 'amnesia-begun', noted } as AmnesiaBegun)) }
+  readonly begun: Effect = {
+    run: post =>
+      this.#next(async () => await this.write('maybe'), noted => post({ kind: 'amnesia-begun', noted } as AmnesiaBegun))
+  }
 
   /** The log contradicts what its group has, and is to be given up. Posts `log-astray` once that is durable. */
   readonly astray: Effect = {
-    run: post => this.#next(async () => await this.#create(this.#astrayPath), noted => post({ kind: 'log-astray', noted } as LogAstray))
+    run: post =>
+      this.#next(
+        async () => await this.#create(this.#astrayPath),
+        noted => post({ kind: 'log-astray', noted } as LogAstray)
+      )
   }
 
   async isAstray (): Promise<boolean> {
@@ -96,10 +107,11 @@ export class AmnesiaNotes {
 
   /** The log is whole again. Posts {@link AmnesiaOver}. */
   readonly over: Effect = {
-    run: post => this.#next(async () => {
-      await this.remove()
-      await this.#disk.syncFolder(dirname(this.#directory))
-    }, noted => post({ kind: 'amnesia-over', noted } as AmnesiaOver))
+    run: post =>
+      this.#next(async () => {
+        await this.remove()
+        await this.#disk.syncFolder(dirname(this.#directory))
+      }, noted => post({ kind: 'amnesia-over', noted } as AmnesiaOver))
   }
 
   /** Resolves when no change is under way. */
@@ -114,7 +126,9 @@ export class AmnesiaNotes {
     })
   }
 
-  get #astrayPath (): string { return `${this.#directory}.astray` }
+  get #astrayPath (): string {
+    return `${this.#directory}.astray`
+  }
 
   #path (note: AmnesiaNote): string {
     return `${this.#directory}.${endings[note]}`

@@ -7,7 +7,9 @@ import type { Offset } from '../base/domain/ids.ts'
 import type { AmnesiaBegun, AmnesiaOver, LogAstray } from './amnesia-notes.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
-interface NoteAgain extends Message { readonly kind: 'note-again' }
+interface NoteAgain extends Message {
+  readonly kind: 'note-again'
+}
 const noteAgain: NoteAgain = { kind: 'note-again' }
 const noteRetryMs = 1000
 
@@ -52,7 +54,9 @@ export class ReplicaAmnesia {
    * @throws when there are no notes by which the next start would know
    */
   stray (offset: Offset, out: Outbox): void {
-    if (this.#notes === undefined) throw new Error(`what is committed is never cut: the leader has something else at offset ${offset}`)
+    if (this.#notes === undefined) {
+      throw new Error(`what is committed is never cut: the leader has something else at offset ${offset}`)
+    }
     if (this.#astrayAt === undefined) out.effect(this.#notes.astray)
     this.#astrayAt = offset
   }
@@ -77,7 +81,9 @@ export class ReplicaAmnesia {
           this.#astrayAt = undefined
           break
         }
-        throw new Error(`the leader has something else at offset ${this.#astrayAt}, which was committed here: others have lost it, and this log is given up`)
+        throw new Error(
+          `the leader has something else at offset ${this.#astrayAt}, which was committed here: others have lost it, and this log is given up`
+        )
     }
   }
 }

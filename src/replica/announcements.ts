@@ -47,6 +47,16 @@ export class Announcements {
     const news = `${term} ${inSync.join()} ${voters.join()} ${joint} ${generation}`
     if (!again && news === this.#told) return
     this.#told = news
-    out.tell<LeaderElected>(controller, { kind: 'leader-elected', topicId, partition, term, leader: replica.self, inSync, voters, joint, generation })
+    out.tell<LeaderElected>(controller, {
+      kind: 'leader-elected',
+      topicId,
+      partition,
+      term,
+      leader: replica.self,
+      inSync,
+      voters,
+      joint,
+      generation
+    })
   }
 }

@@ -36,10 +36,14 @@ export class BusyKeys<Entry, Request> {
   }
 
   /** A step is under way: requests have to {@link wait}. */
-  isBusy (key: string): boolean { return (this.#lines.get(key)?.steps ?? 0) > 0 }
+  isBusy (key: string): boolean {
+    return (this.#lines.get(key)?.steps ?? 0) > 0
+  }
 
   /** Requests wait. */
-  isAwaited (key: string): boolean { return (this.#lines.get(key)?.waiting.length ?? 0) > 0 }
+  isAwaited (key: string): boolean {
+    return (this.#lines.get(key)?.waiting.length ?? 0) > 0
+  }
 
   /** The key is busy until this is committed, and until {@link next} gives it out. If it is lost, the coordinator ends. */
   decide (key: string, entries: readonly Entry[], decided: Decided, out: Outbox, now: number): void {
@@ -58,10 +62,14 @@ export class BusyKeys<Entry, Request> {
     this.#lines.set(key, line)
   }
 
-  resume (key: string): void { this.#committed.push(key) }
+  resume (key: string): void {
+    this.#committed.push(key)
+  }
 
   /** Nothing more may {@link wait}. */
-  get isFull (): boolean { return this.#waitingCount >= this.#waitingMax }
+  get isFull (): boolean {
+    return this.#waitingCount >= this.#waitingMax
+  }
 
   /** @param isFirst  it has waited already */
   wait (key: string, request: Request, isFirst = false): void {
@@ -103,7 +111,7 @@ export class BusyKeys<Entry, Request> {
   }
 
   /** What waits, in the order of the keys. */
-  * waiting (): Generator<Request> {
-    for (const { waiting } of this.#lines.values()) yield * waiting
+  *waiting (): Generator<Request> {
+    for (const { waiting } of this.#lines.values()) yield* waiting
   }
 }

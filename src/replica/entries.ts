@@ -4,17 +4,33 @@ import type { ReadPlan } from '../log/log.ts'
 import type { ReadThrottle, ThrottledRead } from '../log/read-throttle.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
 import type { AppendEntries } from '../raft/messages.ts'
-import { baseOffsetOf, batchBytesOf, BatchFault, leaderEpochOf, nextOffsetOf, validateStoredBatch } from '../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  BatchFault,
+  leaderEpochOf,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../record/record-batch.ts'
 
 /**
  * Reads batches for a follower, on whatever is there for that. `done` is called once, with bytes of their own: none if the files do not
  * give any, undefined if nothing was read.
  * @param lags  it has long been behind: others do not wait for it, and neither may they wait because of it
  */
-export type ReadEntries = (plan: ReadPlan, bytesMax: number, lags: boolean, done: (batches: Uint8Array | undefined) => void) => void
+export type ReadEntries = (
+  plan: ReadPlan,
+  bytesMax: number,
+  lags: boolean,
+  done: (batches: Uint8Array | undefined) => void
+) => void
 
 /** @param throttle  for those that lag; undefined: they are not slowed */
-export function entriesReader (directory: string, reader: SegmentReader, throttle: ReadThrottle | undefined): ReadEntries {
+export function entriesReader (
+  directory: string,
+  reader: SegmentReader,
+  throttle: ReadThrottle | undefined
+): ReadEntries {
   return (plan, bytesMax, lags, done) => {
     const read: ThrottledRead = over => reader.read(directory, plan, bytesMax, true, (_error, lease) => {
       // A copy: the actor that gets it may be gone by then, and a lease must be given back.

@@ -21,9 +21,13 @@ export class HeldRequests {
   }
 
   /** Requests are to be held. */
-  get holds (): boolean { return this.#until !== undefined }
+  get holds (): boolean {
+    return this.#until !== undefined
+  }
 
-  get count (): number { return this.#requests.length }
+  get count (): number {
+    return this.#requests.length
+  }
 
   /** Begun again it ends when it would have. */
   begin (now: number): void {

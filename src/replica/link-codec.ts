@@ -1,6 +1,13 @@
 /** How Raft messages look in a ring, between a group's actor and the links of another thread: as between brokers. */
 import { assert } from '../base/assert.ts'
-import { groupKeyBytes, raftMessageBytes, readGroupKey, readRaftMessage, writeGroupKey, writeRaftMessage } from '../raft/wire.ts'
+import {
+  groupKeyBytes,
+  raftMessageBytes,
+  readGroupKey,
+  readRaftMessage,
+  writeGroupKey,
+  writeRaftMessage
+} from '../raft/wire.ts'
 import type { MessageCodec } from '../runtime/codec.ts'
 import type { Memory } from '../runtime/ring.ts'
 import type { RaftIn, RaftMessage, RaftOut } from './link-messages.ts'
@@ -9,7 +16,9 @@ const raftIn: MessageCodec<RaftIn> = {
   kind: 'raft-in',
   code: 10,
   size: ({ message }) => raftMessageBytes(message),
-  write: ({ message }, { bytes, view }, offset) => { writeRaftMessage(message, bytes, view, offset) },
+  write: ({ message }, { bytes, view }, offset) => {
+    writeRaftMessage(message, bytes, view, offset)
+  },
   read: (memory, offset, length) => ({ kind: 'raft-in', message: messageIn(memory, offset, offset + length) })
 }
 

@@ -100,9 +100,9 @@ export interface TellPartition extends Message {
 
 /** Which partition an actor means: by its topic, or one of `__transactions`, by a transactional id that belongs to it or by its index. */
 export type Place =
-  | { readonly topicId: TopicId, readonly partition: number }
-  | { readonly transactionalId: string }
-  | { readonly transactions: number }
+  { readonly topicId: TopicId, readonly partition: number } |
+  { readonly transactionalId: string } |
+  { readonly transactions: number }
 
 /**
  * From an actor to the network actor of its own thread, which knows who leads what: a question for a partition's leader, on whatever broker.
@@ -118,7 +118,9 @@ export interface AskLeader extends Request {
 }
 
 /** There is no such topic any more, by the metadata of a moment after the question. */
-export interface TopicUnknown extends Reply { readonly kind: 'topic-unknown' }
+export interface TopicUnknown extends Reply {
+  readonly kind: 'topic-unknown'
+}
 
 /** From the links that an answer reached to those of the thread that asked. */
 export interface PartitionAnswered extends Message {
@@ -138,4 +140,12 @@ export interface ForeignKind {
   readonly answer?: string
 }
 
-export type PeersMessage = RaftOut | PeersChanged | RaftGroupsChanged | ControllerOut | PeerStatus | AskPartition | TellPartition | PartitionAnswered
+export type PeersMessage =
+  RaftOut |
+  PeersChanged |
+  RaftGroupsChanged |
+  ControllerOut |
+  PeerStatus |
+  AskPartition |
+  TellPartition |
+  PartitionAnswered

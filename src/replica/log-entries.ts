@@ -19,12 +19,12 @@ export interface StateMachine<Entry> {
    * The only place where the state changes, and the same on every replica: no clock, no chance, no settings. What it needs stands in the
    * entry. It never throws: an entry that does would do so again after each restart.
    */
-  apply (entry: Entry): void
+  apply(entry: Entry): void
   /** Plain data. Borrowed: it changes with the machine. */
-  snapshot (): readonly unknown[]
-  restore (state: readonly unknown[], form: string): void
+  snapshot(): readonly unknown[]
+  restore(state: readonly unknown[], form: string): void
   /** What is kept here of another replica's snapshot; left out: all. */
-  adopt? (state: readonly unknown[]): readonly unknown[]
+  adopt?(state: readonly unknown[]): readonly unknown[]
 }
 
 /** Told once. False: the decision is lost, or nobody knows; whoever asked asks again. */
@@ -54,13 +54,19 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     this.machine = machine
   }
 
-  get appliedEnd (): Offset { return this.#appliedEnd }
+  get appliedEnd (): Offset {
+    return this.#appliedEnd
+  }
 
   /** Exclusive: where the newest entry ends, committed or not. Raft's own batches do not count. */
-  get end (): Offset { return this.#pending.at(-1)?.endOffset ?? this.#appliedEnd }
+  get end (): Offset {
+    return this.#pending.at(-1)?.endOffset ?? this.#appliedEnd
+  }
 
   /** Batches that wait for their commit. */
-  get pendingCount (): number { return this.#pending.length - this.#head }
+  get pendingCount (): number {
+    return this.#pending.length - this.#head
+  }
 
   /** A batch of the log as it is read at a start, or as a follower gets it. Borrowed. */
   apply (batch: Uint8Array): void {
@@ -84,14 +90,18 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   }
 
   /** Entries that wait for their commit, in order: for what may be guessed before anything is known to be committed. */
-  * pending (): Generator<Entry> {
-    for (const batch of this.#pending.slice(this.#head)) yield * batch.entries()
+  *pending (): Generator<Entry> {
+    for (const batch of this.#pending.slice(this.#head)) yield* batch.entries()
   }
 
   /** Applies what is committed. @returns who waited for that */
   commit (highWatermark: Offset): Decided[] {
     const decided: Decided[] = []
-    for (let batch = this.#pending[this.#head]; batch !== undefined && batch.endOffset <= highWatermark; batch = this.#pending[++this.#head]) {
+    for (
+      let batch = this.#pending[this.#head];
+      batch !== undefined && batch.endOffset <= highWatermark;
+      batch = this.#pending[++this.#head]
+    ) {
       for (const entry of batch.entries()) this.machine.apply(entry)
       this.#appliedEnd = batch.endOffset
       decided.push(...batch.decided)
@@ -146,7 +156,9 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
   #read (bytes: Uint8Array): Snapshot {
     const snapshot = decode<Snapshot>(bytes)
     const { form, forms = [form] } = this.machine
-    if (!forms.includes(snapshot[0])) throw new Error(`a snapshot has the form ${String(snapshot[0])}, which this version of the program does not know`)
+    if (!forms.includes(snapshot[0])) {
+      throw new Error(`a snapshot has the form ${String(snapshot[0])}, which this version of the program does not know`)
+    }
     return snapshot
   }
 }

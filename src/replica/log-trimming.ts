@@ -120,11 +120,17 @@ export class LogTrimming {
     return hasGrown && appliedEnd > log.snapshotOffset && appliedEnd <= highWatermark
   }
 
-  #intervalBytes (stateBytes: number): number { return Math.max(this.#bytesMin, 4 * stateBytes) }
+  #intervalBytes (stateBytes: number): number {
+    return Math.max(this.#bytesMin, 4 * stateBytes)
+  }
 
-  get #storedBytes (): number { return this.#replica.log.bytes + this.#snapshotBytes }
+  get #storedBytes (): number {
+    return this.#replica.log.bytes + this.#snapshotBytes
+  }
 
-  get #isAllApplied (): boolean { return this.#options.entries.appliedEnd === this.#replica.log.logEndOffset }
+  get #isAllApplied (): boolean {
+    return this.#options.entries.appliedEnd === this.#replica.log.logEndOffset
+  }
 
   get #needsReview (): boolean {
     return this.#reviewed.end !== this.#replica.log.logEndOffset && this.#storedBytes > reviewShare * this.#bytesMin

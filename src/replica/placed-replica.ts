@@ -34,11 +34,11 @@ import type { Replica } from './replica.ts'
 /** The actor: it answers requests while its replica leads. Those that were held it receives later, in the order in which they came. */
 export interface PlacedOwner extends Actor {
   /** It leads no more, or in another term: whoever waits for what it took in is told so now, before anything else is said. */
-  deposed (out: Outbox): void
+  deposed(out: Outbox): void
   /** Role, term, group or high watermark may have moved. */
-  advanced (out: Outbox, now: number): void
+  advanced(out: Outbox, now: number): void
   /** Whether requests are in flight that clients cannot repeat. A hand-over waits for them, for up to a second. */
-  hasUnrepeatable? (): boolean
+  hasUnrepeatable?(): boolean
 }
 
 export interface PlacedReplicaOptions extends AnnouncementsOptions {
@@ -65,13 +65,21 @@ export class PlacedReplica {
   }
 
   /** As the owner was told last. */
-  get leads (): boolean { return this.#leads }
+  get leads (): boolean {
+    return this.#leads
+  }
   /** As of the last look: what is appended would not be committed. */
-  get isStuck (): boolean { return this.#isStuck }
+  get isStuck (): boolean {
+    return this.#isStuck
+  }
   /** Voters in sync, the leader too, as of the last look. */
-  get inSyncCount (): number { return this.#announcements.inSyncCount }
+  get inSyncCount (): number {
+    return this.#announcements.inSyncCount
+  }
   /** Requests that wait until it is known who leads. */
-  get heldCount (): number { return this.#held.count }
+  get heldCount (): number {
+    return this.#held.count
+  }
 
   started (out: Outbox): void {
     const { controller, topicId, partition } = this.#options
@@ -88,8 +96,12 @@ export class PlacedReplica {
     }
     const placement = message as PlacementMessage
     switch (placement.kind) {
-      case 'partition-assigned': this.#assign(placement, out, now); return true
-      case 'transfer-leader': this.#handOver(placement, out, now); return true
+      case 'partition-assigned':
+        this.#assign(placement, out, now)
+        return true
+      case 'transfer-leader':
+        this.#handOver(placement, out, now)
+        return true
       case 'take-lead':
         this.#replica.takeLead(placement.term, out)
         this.follow(out, now)
@@ -97,7 +109,8 @@ export class PlacedReplica {
       case 'announce-leader':
         if (this.#replica.role === 'leader') this.#announcements.tell(true, out)
         return true
-      default: return false
+      default:
+        return false
     }
   }
 

@@ -11,12 +11,24 @@ export class ReplicaLog implements RaftLog {
   }
 
   /** Between batches, which the start that readers see need not be. */
-  get startOffset (): Offset { return this.#log.firstOffset }
-  get endOffset (): Offset { return this.#log.logEndOffset }
-  get durableEnd (): Offset { return this.#log.durableEndOffset }
-  get lastTerm (): Term { return this.#log.lastTerm }
-  get writable (): boolean { return this.#log.refusal === undefined }
-  get full (): boolean { return this.#log.refusal === 'full' }
+  get startOffset (): Offset {
+    return this.#log.firstOffset
+  }
+  get endOffset (): Offset {
+    return this.#log.logEndOffset
+  }
+  get durableEnd (): Offset {
+    return this.#log.durableEndOffset
+  }
+  get lastTerm (): Term {
+    return this.#log.lastTerm
+  }
+  get writable (): boolean {
+    return this.#log.refusal === undefined
+  }
+  get full (): boolean {
+    return this.#log.refusal === 'full'
+  }
 
   termAt (offset: Offset): Term | undefined {
     return this.#log.termAt(offset)

@@ -14,18 +14,18 @@ import { ControlType } from '../record/control-types.ts'
 /** What the owner of a replica derives from the batches of the log, on leader and follower alike. */
 export interface DerivedState {
   /** A batch stands in the log. Borrowed. Raft's own control batches are not told. */
-  apply (batch: Uint8Array): void
+  apply(batch: Uint8Array): void
   /** @param below  what batches at and behind it have made is left out: whoever gets this gets them too, or they are never committed */
-  snapshot (below?: Offset): Uint8Array
-  restore (bytes: Uint8Array): void
+  snapshot(below?: Offset): Uint8Array
+  restore(bytes: Uint8Array): void
   /** Exclusive, for who takes in only what is committed: up to here it has. Undefined: what stands in the log, committed or not. */
   readonly appliedEnd?: Offset
   /** The files that hold what stands from here on stay, though readers get nothing of it any more; left out: it needs none. */
   readonly keptFrom?: number
   /** Batches behind the snapshot that was restored are gone, and were not applied. */
-  missed? (): void
+  missed?(): void
   /** Turns another member's snapshot into the one that is kept here. */
-  adopt? (bytes: Uint8Array): Uint8Array
+  adopt?(bytes: Uint8Array): Uint8Array
 }
 
 /** Marks the form of a snapshot; what is older holds the owner's state alone. */
@@ -47,7 +47,12 @@ export class ReplicaState {
    * by which this member would be the only voter of a group that it left, and that took it back, long ago.
    */
   replay (): LogReplay {
-    return { first: () => this.snapshot(), snapshot: bytes => this.restore(bytes), gap: () => this.#owner.missed?.(), batch: bytes => this.apply(bytes) }
+    return {
+      first: () => this.snapshot(),
+      snapshot: bytes => this.restore(bytes),
+      gap: () => this.#owner.missed?.(),
+      batch: bytes => this.apply(bytes)
+    }
   }
 
   /** Takes in a batch of the log: at its opening, and as follower. @returns whether it changed who is in the group */
@@ -64,15 +69,21 @@ export class ReplicaState {
   }
 
   /** See {@link DerivedState.appliedEnd}. */
-  get appliedEnd (): Offset | undefined { return this.#owner.appliedEnd }
+  get appliedEnd (): Offset | undefined {
+    return this.#owner.appliedEnd
+  }
 
   /** See {@link DerivedState.keptFrom}. */
-  get keptFrom (): number { return this.#owner.keptFrom ?? Infinity }
+  get keptFrom (): number {
+    return this.#owner.keptFrom ?? Infinity
+  }
 
   /** The state as of the log's end; with `below`, an offset that is committed, as far as a log that begins there needs it. */
   snapshot (below?: Offset): Uint8Array {
     // The first one is committed, and the only one known up to where it stands.
-    const entries = this.configurations.entries.filter(({ offset }, index) => index === 0 || below === undefined || offset < below)
+    const entries = this.configurations.entries.filter(({ offset }, index) =>
+      index === 0 || below === undefined || offset < below
+    )
     return encode([form, entries, this.#owner.snapshot(below)] satisfies Snapshot)
   }
 
@@ -81,7 +92,8 @@ export class ReplicaState {
    * @param snapshotOffset  everything below is in a snapshot
    */
   neededFrom (snapshotOffset: Offset): Offset {
-    return this.configurations.entries.find(({ offset }) => offset >= Math.max(snapshotOffset, 0))?.offset ?? Infinity as Offset
+    return this.configurations.entries.find(({ offset }) => offset >= Math.max(snapshotOffset, 0))?.offset ??
+      Infinity as Offset
   }
 
   /** What is kept here of another member's snapshot, in memory of its own. */

@@ -35,7 +35,9 @@ import type { VoteRead, VoteSaved } from './vote-messages.ts'
 
 export type { ReplicaOptions, ReplicaTiming } from './options.ts'
 
-interface RaftTick extends Message { readonly kind: 'raft-tick' }
+interface RaftTick extends Message {
+  readonly kind: 'raft-tick'
+}
 interface EntriesLoaded extends Message {
   readonly kind: 'entries-loaded'
   readonly to: MemberId
@@ -46,14 +48,25 @@ interface EntriesLoaded extends Message {
 const raftTick: RaftTick = { kind: 'raft-tick' }
 
 /** Messages that are the replica's own: its owner hands everything it does not know itself to {@link Replica.receive}. */
-export type ReplicaMessage = LogMessage | VoteRead | VoteSaved | TurnEnd | Undeliverable | RaftIn | PeerStatus | RaftTick | VotesAgain | EntriesLoaded | AmnesiaMessage
+export type ReplicaMessage =
+  LogMessage |
+  VoteRead |
+  VoteSaved |
+  TurnEnd |
+  Undeliverable |
+  RaftIn |
+  PeerStatus |
+  RaftTick |
+  VotesAgain |
+  EntriesLoaded |
+  AmnesiaMessage
 
 /** Told of what a follower's log goes through; a leader's appends are its own. */
 export interface ReplicaOwner {
   /** A batch of the leader's is in the log here. Borrowed. It may still be taken back. */
-  appended (batch: Uint8Array): void
+  appended(batch: Uint8Array): void
   /** The log now ends at `end`: what was behind it is gone. */
-  truncated (end: Offset): void
+  truncated(end: Offset): void
 }
 
 export interface MemberProgress {
@@ -106,12 +119,22 @@ export class Replica {
 
   // ---- what is known
 
-  get role (): Role { return this.#raft?.role ?? 'follower' }
-  get term (): Term { return this.#raft?.term ?? 0 as Term }
-  get leader (): MemberId { return this.#raft?.leader ?? nobody }
+  get role (): Role {
+    return this.#raft?.role ?? 'follower'
+  }
+  get term (): Term {
+    return this.#raft?.term ?? 0 as Term
+  }
+  get leader (): MemberId {
+    return this.#raft?.leader ?? nobody
+  }
   /** It has lost, or may have, what it once acknowledged, and does not hold it again yet. */
-  get amnesia (): boolean { return this.#amnesia.lasts }
-  get quiescent (): boolean { return this.#raft?.quiescent ?? false }
+  get amnesia (): boolean {
+    return this.#amnesia.lasts
+  }
+  get quiescent (): boolean {
+    return this.#raft?.quiescent ?? false
+  }
 
   /** Exclusive: the first offset that may not be read. */
   get highWatermark (): Offset {
@@ -119,9 +142,13 @@ export class Replica {
   }
 
   /** The high watermark was learnt in the present term: nothing above it was ever shown to anyone. */
-  get established (): boolean { return this.#raft?.established ?? false }
+  get established (): boolean {
+    return this.#raft?.established ?? false
+  }
 
-  get configuration (): Configuration { return this.state.configurations.current }
+  get configuration (): Configuration {
+    return this.state.configurations.current
+  }
 
   /** The newest that is committed: a newer one in the log may still be undone. */
   get committedConfiguration (): Configuration {
@@ -139,7 +166,8 @@ export class Replica {
   get electsItself (): boolean {
     const { amnesia, meant = [] } = this.#options
     const meansOthers = meant.some(member => member !== this.self)
-    return isOnlyVoter(this.configuration, this.self) && (amnesia === undefined || (amnesia === 'maybe' && !meansOthers))
+    return isOnlyVoter(this.configuration, this.self) &&
+      (amnesia === undefined || (amnesia === 'maybe' && !meansOthers))
   }
 
   /** What is derived from the log, as of its end; for an owner that takes in only what is committed, as of that. */
@@ -148,13 +176,18 @@ export class Replica {
   }
 
   /** Batches may be appended here now. */
-  get canAppend (): boolean { return this.#raft?.canAppend ?? false }
+  get canAppend (): boolean {
+    return this.#raft?.canAppend ?? false
+  }
   /** It leads, or led a moment ago, and who does next is not known here: an election or a transfer is under way. */
-  get undecided (): boolean { return this.role === 'leader' ? this.#raft!.leading!.transferee !== nobody : this.leader === nobody }
+  get undecided (): boolean {
+    return this.role === 'leader' ? this.#raft!.leading!.transferee !== nobody : this.leader === nobody
+  }
 
   /** It leads, or is the only one there is and has led: nobody else can have committed anything. */
   get readable (): boolean {
-    return this.role === 'leader' || (this.#raft !== undefined && this.term > 0 && this.#raft.isOnlyVoter && !this.#raft.amnesia)
+    return this.role === 'leader' ||
+      (this.#raft !== undefined && this.term > 0 && this.#raft.isOnlyVoter && !this.#raft.amnesia)
   }
 
   /** Leader only: what the members hold; itself first. */
@@ -172,18 +205,24 @@ export class Replica {
 
   /** Leader only: voters in sync, the leader too. */
   inSync (): MemberId[] {
-    return this.progress().filter(({ member, inSync }) => inSync && this.configuration.voters.includes(member)).map(({ member }) => member)
+    return this.progress().filter(({ member, inSync }) => inSync && this.configuration.voters.includes(member)).map((
+      { member }
+    ) => member)
   }
 
   /** It leads, and what is appended would not be committed. */
-  get isStuck (): boolean { return this.#raft?.leading?.isStuck(this.#options.timing.lagMsMax / this.#options.timing.tickMs) === true }
+  get isStuck (): boolean {
+    return this.#raft?.leading?.isStuck(this.#options.timing.lagMsMax / this.#options.timing.tickMs) === true
+  }
 
   /** Exclusive: what is committed, and on the disks of at least `replicasMin` voters besides. */
   acknowledgedEnd (replicasMin: number): Offset {
     const { voters } = this.configuration
     const wanted = Math.min(replicasMin, voters.length)
     if (wanted <= (voters.length >> 1) + 1) return this.highWatermark
-    const ends = this.progress().filter(({ member }) => voters.includes(member)).map(({ endOffset }) => endOffset).sort((a, b) => b - a)
+    const ends = this.progress().filter(({ member }) => voters.includes(member)).map(({ endOffset }) => endOffset).sort(
+      (a, b) => b - a
+    )
     return Math.min(this.highWatermark, ends[wanted - 1] ?? 0) as Offset
   }
 
@@ -215,7 +254,9 @@ export class Replica {
 
   /** Takes in who votes in the group, as far as the controller knows that for certain; empty: it does not. */
   setCertainVoters (voters: readonly MemberId[]): void {
-    this.#otherOfTwo = voters.length === 2 && voters.includes(this.self) ? voters.find(voter => voter !== this.self)! : nobody
+    this.#otherOfTwo = voters.length === 2 && voters.includes(this.self)
+      ? voters.find(voter => voter !== this.self)!
+      : nobody
     if (this.#raft !== undefined) this.#raft.otherOfTwo = this.#otherOfTwo
   }
 
@@ -227,7 +268,8 @@ export class Replica {
     const { voters, learners } = this.#target
     const wanted = new Set([...voters, ...learners])
     const members = membersOf(current)
-    return isFollowed(this.#target, current) && members.length === wanted.size && members.every(member => wanted.has(member)) &&
+    return isFollowed(this.#target, current) && members.length === wanted.size &&
+      members.every(member => wanted.has(member)) &&
       current.voters.length === voters.length && current.voters.every(voter => voters.includes(voter))
   }
 
@@ -242,7 +284,9 @@ export class Replica {
   /** Stands for election as if the leader of `term` had asked for that, which cannot be asked itself. */
   takeLead (term: Term, out: Outbox): void {
     this.#out = out
-    if (this.#raft !== undefined && this.term === term && this.leader !== nobody) this.#raft.step({ kind: 'timeout-now', from: this.leader, to: this.self, term })
+    if (this.#raft !== undefined && this.term === term && this.leader !== nobody) {
+      this.#raft.step({ kind: 'timeout-now', from: this.leader, to: this.self, term })
+    }
     this.#settle()
   }
 
@@ -262,7 +306,9 @@ export class Replica {
   }
 
   /** Leader only: the newest round in which a majority said that it does. */
-  get confirmedRound (): number { return this.#raft!.leading!.confirmedRound }
+  get confirmedRound (): number {
+    return this.#raft!.leading!.confirmedRound
+  }
 
   /**
    * Takes a message that concerns raft or the log. The high watermark, role and term may have moved when it returns.
@@ -293,11 +339,15 @@ export class Replica {
         this.#ticking = false
         this.#raft?.tick()
         return 'none'
-      case 'raft-in': this.#step(message as RaftIn); return 'none'
+      case 'raft-in':
+        this.#step(message as RaftIn)
+        return 'none'
       case 'peer-status':
         this.#raft?.peerStatus((message as PeerStatus).member, (message as PeerStatus).up)
         return 'none'
-      case 'entries-loaded': this.#loaded(message as EntriesLoaded); return 'none'
+      case 'entries-loaded':
+        this.#loaded(message as EntriesLoaded)
+        return 'none'
       case 'vote-read':
         if (this.#votes.wasRead()) this.#begin(message as VoteRead)
         return 'none'
@@ -309,7 +359,10 @@ export class Replica {
       case 'votes-again':
         this.#votes.again(this.#out)
         return 'none'
-      case 'amnesia-begun': case 'amnesia-over': case 'note-again': case 'log-astray':
+      case 'amnesia-begun':
+      case 'amnesia-over':
+      case 'note-again':
+      case 'log-astray':
         this.#amnesia.handle(message as AmnesiaMessage, this.#out)
         return 'none'
       case 'undeliverable':
@@ -342,7 +395,9 @@ export class Replica {
     raft.otherOfTwo = this.#otherOfTwo
     if (alone) raft.campaign()
     // A new group's preferred leader, and who led last, need not wait to see whether somebody else does.
-    else if (vote === this.self || (known === 0 && state.configurations.current.voters[0] === this.self)) raft.campaignSoon()
+    else if (vote === this.self || (known === 0 && state.configurations.current.voters[0] === this.self)) {
+      raft.campaignSoon()
+    }
   }
 
   #step ({ message }: RaftIn): void {
@@ -378,7 +433,8 @@ export class Replica {
         this.#toldTerm = 0
         if (this.#raft?.isOnlyVoter === true) this.#raft.campaign()
         break
-      case 'broken': throw this.log.failure ?? new Error('the log is broken')
+      case 'broken':
+        throw this.log.failure ?? new Error('the log is broken')
     }
     return event
   }
@@ -479,7 +535,8 @@ export class Replica {
     const plan = this.log.readStored(offset, bytesMax, Math.min(endOffset, this.log.durableEndOffset) as Offset)
     return {
       run: post => {
-        const done = (batches: Uint8Array | undefined): void => post({ kind: 'entries-loaded', to, offset, batches } as EntriesLoaded)
+        const done = (batches: Uint8Array | undefined): void =>
+          post({ kind: 'entries-loaded', to, offset, batches } as EntriesLoaded)
         if (plan === undefined) done(undefined)
         else this.#options.readEntries({ ...plan, memory: undefined }, bytesMax, lags, done)
       }

@@ -29,9 +29,9 @@ export type { CompactionLimits } from './log-trimming.ts'
 /** What whoever decides sees of the host. */
 export interface Decisions<Entry> {
   /** Entries of one decision are committed together, or none of them. Without any it is told when all earlier ones are: at once, if they are. */
-  decide (entries: readonly Entry[], decided: Decided, out: Outbox): void
+  decide(entries: readonly Entry[], decided: Decided, out: Outbox): void
   /** Calls back when all that was committed before this question is in the machine; false: this is not the leader, or was not certain of it. */
-  read (current: Decided, out: Outbox): void
+  read(current: Decided, out: Outbox): void
 }
 
 export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>> extends TrimmingOptions {
@@ -44,7 +44,9 @@ export interface StateMachineOptions<Entry, Machine extends StateMachine<Entry>>
   readonly deposed: (out: Outbox) => void
 }
 
-interface MachineUpkeep extends Message { readonly kind: 'machine-upkeep' }
+interface MachineUpkeep extends Message {
+  readonly kind: 'machine-upkeep'
+}
 const upkeep: MachineUpkeep = { kind: 'machine-upkeep' }
 const upkeepMs = 1000
 /** Decisions and reads that may wait. */
@@ -84,16 +86,24 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   }
 
   /** As it is committed. */
-  get machine (): Machine { return this.#entries.machine }
+  get machine (): Machine {
+    return this.#entries.machine
+  }
 
   /** It leads and knows everything. Ask before {@link read}, and before a decision without entries. */
-  get canRead (): boolean { return this.#term !== 0 && this.#waiting < waitingMax }
+  get canRead (): boolean {
+    return this.#term !== 0 && this.#waiting < waitingMax
+  }
 
   /** Also its log takes entries. Ask before {@link decide}. */
-  get canDecide (): boolean { return this.canRead && this.#replica.canAppend }
+  get canDecide (): boolean {
+    return this.canRead && this.#replica.canAppend
+  }
 
   /** All that was decided is committed. */
-  get isSettled (): boolean { return this.#entries.pendingCount === 0 && this.#gathered.length === 0 }
+  get isSettled (): boolean {
+    return this.#entries.pendingCount === 0 && this.#gathered.length === 0
+  }
 
   started (out: Outbox): void {
     this.#out = out
@@ -148,8 +158,13 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     const { role, term } = this.#replica
     if (this.#term !== 0 && (role !== 'leader' || term !== this.#term)) this.#resign(out)
     for (const decided of this.#entries.commit(this.#replica.highWatermark)) this.#tell(decided, true, out)
-    while (this.#reads.length > 0 && this.#reads[0]!.round <= this.#replica.confirmedRound) this.#tell(this.#reads.shift()!.current, true, out)
-    if (this.#term === 0 && role === 'leader' && this.#replica.established && this.#entries.pendingCount === 0 && this.#mayLead) {
+    while (this.#reads.length > 0 && this.#reads[0]!.round <= this.#replica.confirmedRound) {
+      this.#tell(this.#reads.shift()!.current, true, out)
+    }
+    if (
+      this.#term === 0 && role === 'leader' && this.#replica.established && this.#entries.pendingCount === 0 &&
+      this.#mayLead
+    ) {
       this.#term = term
       if (this.#trimming.isPending) this.#keepUp(out)
       this.#options.led(out, now)
@@ -159,7 +174,9 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   /** Unless each write is synced, a log may have lost what was applied. The only voter gets it from nobody: its actor restarts, and recovers from the files. */
   #checkApplied (): void {
     const { log, configuration, self } = this.#replica
-    if (log.logEndOffset < this.#entries.appliedEnd && isOnlyVoter(configuration, self)) throw new Error('the only replica has lost entries that were applied')
+    if (log.logEndOffset < this.#entries.appliedEnd && isOnlyVoter(configuration, self)) {
+      throw new Error('the only replica has lost entries that were applied')
+    }
   }
 
   async close (): Promise<void> {

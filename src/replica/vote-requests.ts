@@ -7,10 +7,15 @@ import type { ReadVote, SaveVote, VoteSaved } from './vote-messages.ts'
 const deadlineMs = 10_000
 const retryMs = 500
 
-export interface VotesAgain extends Message { readonly kind: 'votes-again' }
+export interface VotesAgain extends Message {
+  readonly kind: 'votes-again'
+}
 const votesAgain: VotesAgain = { kind: 'votes-again' }
 
-interface HardState { readonly term: Term, readonly vote: MemberId }
+interface HardState {
+  readonly term: Term
+  readonly vote: MemberId
+}
 
 export class ReplicaVotes {
   readonly #votes: ActorId

@@ -18,7 +18,9 @@ interface VoteWritten extends Message {
   readonly saved: boolean
 }
 
-interface VotesCheck extends Message { readonly kind: 'votes-check' }
+interface VotesCheck extends Message {
+  readonly kind: 'votes-check'
+}
 const votesCheck: VotesCheck = { kind: 'votes-check' }
 /** How often the controller is asked which topics were deleted. */
 const checkMs = 60_000
@@ -71,7 +73,11 @@ export class Votes implements Actor<VotesMessage> {
         break
       case 'votes-check':
         this.#checked = Map.groupBy(this.#store.groups(), topicOf)
-        out.tell<CheckTopics>(this.#controller!, { kind: 'check-topics', actor: out.self, ids: [...this.#checked.keys()] })
+        out.tell<CheckTopics>(this.#controller!, {
+          kind: 'check-topics',
+          actor: out.self,
+          ids: [...this.#checked.keys()]
+        })
         out.timer(checkMs, votesCheck)
         break
       case 'forget-topic':
@@ -106,9 +112,10 @@ export class Votes implements Actor<VotesMessage> {
   /** On a full disk the reserve is spent: a partition must be able to elect a leader, if only to serve reads. */
   async #save (request: SaveVote): Promise<void> {
     const { group, term, vote } = request
-    const once = async (): Promise<void> => await new Promise((resolve, reject) => {
-      this.#store.save(group, { term, vote }, error => error === undefined ? resolve() : reject(error))
-    })
+    const once = async (): Promise<void> =>
+      await new Promise((resolve, reject) => {
+        this.#store.save(group, { term, vote }, error => error === undefined ? resolve() : reject(error))
+      })
     try {
       await once()
     } catch (error) {

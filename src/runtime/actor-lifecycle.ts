@@ -20,13 +20,13 @@ export interface LifecycleHost {
   readonly limits: SystemLimits
   readonly onEvent: OnRuntimeEvent
   /** Begins a turn and returns its moment. */
-  begin (): number
+  begin(): number
   /** Lets an actor that has just become `running` begin. */
-  runStarted (cell: Cell): void
+  runStarted(cell: Cell): void
   /** Ends everything that an ended incarnation wanted, or that was wanted of it before `version` of its placement. */
-  forget (cell: Cell, version: number, reason: Undeliverable['reason']): void
+  forget(cell: Cell, version: number, reason: Undeliverable['reason']): void
   /** Whether these are the marks of all threads that can send here. */
-  allMarked (marks: ReadonlySet<ThreadIndex>): boolean
+  allMarked(marks: ReadonlySet<ThreadIndex>): boolean
 }
 
 /** An actor that leaves this thread, and whose end marks have come. A mark may come before the order to leave. */
@@ -209,7 +209,10 @@ export class ActorLifecycle {
 
   async #closeActor (id: ActorId, actor: Actor<Message>): Promise<void> {
     const { limits, onEvent, scheduler } = this.#host
-    const cancel = scheduler.later(limits.closeMs, () => onEvent({ kind: 'actor-close-late', actor: id, closeMs: limits.closeMs }))
+    const cancel = scheduler.later(
+      limits.closeMs,
+      () => onEvent({ kind: 'actor-close-late', actor: id, closeMs: limits.closeMs })
+    )
     try {
       await actor.close!()
     } catch (error) {
@@ -230,7 +233,9 @@ export class ActorLifecycle {
     const { scheduler, limits } = this.#host
     const end = scheduler.clock.monotonicMs() + limits.settleMs
     while (cell.actor?.idle?.() === false && scheduler.clock.monotonicMs() < end) {
-      await new Promise<void>(resolve => { scheduler.later(1, resolve) })
+      await new Promise<void>(resolve => {
+        scheduler.later(1, resolve)
+      })
     }
   }
 

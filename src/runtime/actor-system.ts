@@ -103,7 +103,10 @@ export class ActorSystem implements CellHost {
       scheduler: this.#scheduler,
       limits: this.#limits,
       onEvent: options.onEvent ?? (() => {}),
-      begin: () => { this.#begin(); return this.now },
+      begin: () => {
+        this.#begin()
+        return this.now
+      },
       runStarted: cell => this.#runStarted(cell),
       forget: (cell, version, reason) => this.#forget(cell, version, reason),
       allMarked: marks => this.#links.every(thread => marks.has(thread))
@@ -221,7 +224,11 @@ export class ActorSystem implements CellHost {
     this.#begin()
     let isBusy = false
     for (const cell of this.#cells) {
-      if (cell?.state === ActorState.running) this.#call(cell, actor => { isBusy = actor.followDate?.(cell, this.now) === true || isBusy })
+      if (cell?.state === ActorState.running) {
+        this.#call(cell, actor => {
+          isBusy = actor.followDate?.(cell, this.now) === true || isBusy
+        })
+      }
       this.#drain()
     }
     return isBusy
@@ -296,8 +303,9 @@ export class ActorSystem implements CellHost {
   // ---- The way of a message
 
   #ask (to: ActorId, message: Request, deadlineMs: number): void {
-    if (this.#asks.open(message.replyTo, message.correlation, to, this.placement.lookup(to), this.now + deadlineMs)) this.#route(to, message)
-    else this.#refuse(message, 'mailbox-full')
+    if (this.#asks.open(message.replyTo, message.correlation, to, this.placement.lookup(to), this.now + deadlineMs)) {
+      this.#route(to, message)
+    } else this.#refuse(message, 'mailbox-full')
   }
 
   #route (to: ActorId, message: Message): void {
@@ -329,8 +337,9 @@ export class ActorSystem implements CellHost {
       this.#handle(message as SystemMessage)
     } else {
       const cell = this.#cells[to]
-      if (cell !== undefined && (cell.state === ActorState.running || cell.state === ActorState.moving)) this.#deliver(cell, message)
-      else this.#refuse(message, reasonOf(this.stateOf(to)))
+      if (cell !== undefined && (cell.state === ActorState.running || cell.state === ActorState.moving)) {
+        this.#deliver(cell, message)
+      } else this.#refuse(message, reasonOf(this.stateOf(to)))
     }
     // At once, while the bytes in the ring are still there.
     this.#drain()
@@ -373,7 +382,11 @@ export class ActorSystem implements CellHost {
 
   #handle (message: SystemMessage): void {
     if (message.kind === 'actor-down') {
-      this.#asks.endTarget(message.actor, message.version, (asker, correlation) => this.#endAsk(asker, correlation, message.reason))
+      this.#asks.endTarget(
+        message.actor,
+        message.version,
+        (asker, correlation) => this.#endAsk(asker, correlation, message.reason)
+      )
     } else {
       this.#lifecycle.mark(message.actor, message.from)
     }
@@ -441,7 +454,9 @@ export class ActorSystem implements CellHost {
   }
 
   #endTurn (): void {
-    for (let left = this.#limits.turnEndRoundsMax; left > 0 && this.#turnEnds.tellRound(this.#tellTurnEnd); left--) this.#drain()
+    for (let left = this.#limits.turnEndRoundsMax; left > 0 && this.#turnEnds.tellRound(this.#tellTurnEnd); left--) {
+      this.#drain()
+    }
     this.#turnEnds.tellEdge(this.#tellTurnEnd)
     this.#drain()
   }
@@ -451,8 +466,15 @@ export class ActorSystem implements CellHost {
       for (const { code, bytes } of frames) {
         const place = this.placement.lookup(to)
         const link = this.#links.get(threadOf(place))
-        if (!expired && stateOf(place) === ActorState.running && link !== undefined && link.sendEncoded(to, code, bytes)) continue
-        const message = this.#codecs.decode(code, memoryOf(bytes.buffer, bytes.byteOffset, bytes.byteLength), 0, bytes.byteLength)
+        if (
+          !expired && stateOf(place) === ActorState.running && link !== undefined && link.sendEncoded(to, code, bytes)
+        ) continue
+        const message = this.#codecs.decode(
+          code,
+          memoryOf(bytes.buffer, bytes.byteOffset, bytes.byteLength),
+          0,
+          bytes.byteLength
+        )
         if (expired) this.#refuse(message, 'moved')
         else this.#route(to, message)
       }

@@ -74,7 +74,10 @@ export class Asks {
     if (this.#late.size > 0) this.#late.delete(lateKey(asker, correlation))
     let at = this.#hash(asker, correlation)
     for (let found; (found = this.#table[at]!) !== 0; at = (at + 1) & this.#mask) {
-      assert(this.#askers[found - 1] !== asker || this.#correlations[found - 1] !== correlation >>> 0, 'correlation is in use')
+      assert(
+        this.#askers[found - 1] !== asker || this.#correlations[found - 1] !== correlation >>> 0,
+        'correlation is in use'
+      )
     }
     const slot = this.#freeCount > 0 ? this.#free[--this.#freeCount]! : this.#slotsUsed++
     this.#table[at] = slot + 1

@@ -29,14 +29,14 @@ export type ActorFactory = (context: ActorContext) => Promise<Actor>
 
 /** The part of the actor system that outboxes reach. */
 export interface CellHost {
-  tellFrom (to: ActorId, message: Message): void
-  askFrom (cell: Cell, to: ActorId, question: Message, deadlineMs: number): number
-  timerFrom (cell: Cell, delayMs: number, message: Message): TimerId
-  tickFrom (cell: Cell, periodMs: number, message: Message): TimerId
-  cancelFrom (cell: Cell, timer: TimerId): void
-  turnEndFrom (cell: Cell): void
-  effectFrom (cell: Cell, effect: Effect): void
-  postTo (cell: Cell, incarnation: number, message: Message): void
+  tellFrom(to: ActorId, message: Message): void
+  askFrom(cell: Cell, to: ActorId, question: Message, deadlineMs: number): number
+  timerFrom(cell: Cell, delayMs: number, message: Message): TimerId
+  tickFrom(cell: Cell, periodMs: number, message: Message): TimerId
+  cancelFrom(cell: Cell, timer: TimerId): void
+  turnEndFrom(cell: Cell): void
+  effectFrom(cell: Cell, effect: Effect): void
+  postTo(cell: Cell, incarnation: number, message: Message): void
 }
 
 const requestBits = 20

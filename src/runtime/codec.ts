@@ -21,11 +21,11 @@ export interface MessageCodec<M extends Message = Message> {
   /** 1 to {@link codeMax}, the same on every thread. */
   readonly code: number
   /** Exact bytes that {@link write} will write. */
-  size (message: M): number
+  size(message: M): number
   /** Writes straight into the ring. Offsets are multiples of 8. */
-  write (message: M, memory: Memory, offset: number): void
+  write(message: M, memory: Memory, offset: number): void
   /** Makes the message again. Byte fields may be subarrays of `memory`: they are valid only inside the receiver's `receive`. */
-  read (memory: Memory, offset: number, length: number): M
+  read(memory: Memory, offset: number, length: number): M
 }
 
 export class Codecs {
@@ -61,14 +61,18 @@ export class Codecs {
   /** The bytes that {@link encode} returned are not used any more. */
   giveBack (bytes: Uint8Array): void {
     const size = bytes.buffer.byteLength
-    if (size >= reusedBytesMin && size <= reusedBytesMax && this.#reused.length < reusedMax) this.#reused.push(new Uint8Array(bytes.buffer))
+    if (size >= reusedBytesMin && size <= reusedBytesMax && this.#reused.length < reusedMax) {
+      this.#reused.push(new Uint8Array(bytes.buffer))
+    }
   }
 
   /** Memory from its buffer's begin on, of `size` bytes or, if it may be used again, a few more. */
   #memory (size: number): Uint8Array {
     if (size < reusedBytesMin || size > reusedBytesMax) return Buffer.allocUnsafeSlow(size)
     const fits = this.#reused.findIndex(bytes => bytes.length >= size)
-    return fits >= 0 ? this.#reused.splice(fits, 1)[0]! : Buffer.allocUnsafeSlow(Math.ceil(size / reusedBytesMin) * reusedBytesMin)
+    return fits >= 0
+      ? this.#reused.splice(fits, 1)[0]!
+      : Buffer.allocUnsafeSlow(Math.ceil(size / reusedBytesMin) * reusedBytesMin)
   }
 
   codeOf (kind: string): number {

@@ -132,7 +132,7 @@ export class Credits {
       if (wanted[i]!.bytes > 0 && this.#poolOf(wanted[i]!.target).waiters[0] !== waiter) return false
     }
     const admitted = this.takeAll(wanted)
-    if (admitted) for (let i = 0; i < wanted.length; i++) this.#return(wanted[i]!)
+    if (admitted) { for (let i = 0; i < wanted.length; i++) this.#return(wanted[i]!) }
     return admitted
   }
 

@@ -41,8 +41,9 @@ export class DeadlineHeap {
     this.#places[slot] = -1
     const moved = this.#heap[--this.#count]!
     if (moved === slot) return
-    if (place > 0 && this.#deadlines[moved]! < this.#deadlines[this.#heap[(place - 1) >> 1]!]!) this.#siftUp(moved, place)
-    else this.#siftDown(moved, place)
+    if (place > 0 && this.#deadlines[moved]! < this.#deadlines[this.#heap[(place - 1) >> 1]!]!) {
+      this.#siftUp(moved, place)
+    } else this.#siftDown(moved, place)
   }
 
   #siftUp (slot: number, from: number): void {

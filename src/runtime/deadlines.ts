@@ -42,7 +42,9 @@ export class Deadlines<Out = Answers> {
     this.#message = message
   }
 
-  get count (): number { return this.#heap.count }
+  get count (): number {
+    return this.#heap.count
+  }
 
   /** Moving it later, as each heartbeat does, costs nothing: it is looked at in its old place and moved then. */
   set (deadline: Deadline<Out>, dueMs: number): void {

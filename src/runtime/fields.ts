@@ -17,10 +17,16 @@ export class Fields {
     this.#at = at
   }
 
-  #next (bytes: number): number { return (this.#at += bytes) - bytes }
+  #next (bytes: number): number {
+    return (this.#at += bytes) - bytes
+  }
 
-  putInt32 (value: number): void { this.#view.setInt32(this.#next(4), value, true) }
-  putFloat64 (value: number): void { this.#view.setFloat64(this.#next(8), value, true) }
+  putInt32 (value: number): void {
+    this.#view.setInt32(this.#next(4), value, true)
+  }
+  putFloat64 (value: number): void {
+    this.#view.setFloat64(this.#next(8), value, true)
+  }
 
   putText (text: string | null): void {
     const at = this.#next(4)
@@ -33,9 +39,15 @@ export class Fields {
     this.#bytes.set(bytes, this.#next(bytes.length))
   }
 
-  uint32 (): number { return this.#view.getUint32(this.#next(4), true) }
-  int32 (): number { return this.#view.getInt32(this.#next(4), true) }
-  float64 (): number { return this.#view.getFloat64(this.#next(8), true) }
+  uint32 (): number {
+    return this.#view.getUint32(this.#next(4), true)
+  }
+  int32 (): number {
+    return this.#view.getInt32(this.#next(4), true)
+  }
+  float64 (): number {
+    return this.#view.getFloat64(this.#next(8), true)
+  }
 
   text (): string | null {
     const length = this.int32()

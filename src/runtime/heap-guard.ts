@@ -34,6 +34,10 @@ export class HeapGuard {
     if (nowMs < this.#nextMs) return
     this.#nextMs = nowMs + everyMs
     const used = getHeapStatistics().used_heap_size
-    if (used > this.#bytesMax) throw new HeapFull(`the heap holds ${Math.floor(used / 2 ** 20)} MiB, ${Math.floor(this.#bytesMax / 2 ** 20)} are safe`)
+    if (used > this.#bytesMax) {
+      throw new HeapFull(
+        `the heap holds ${Math.floor(used / 2 ** 20)} MiB, ${Math.floor(this.#bytesMax / 2 ** 20)} are safe`
+      )
+    }
   }
 }

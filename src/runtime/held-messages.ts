@@ -55,7 +55,10 @@ export class HeldMessages {
   }
 
   /** Takes out the messages of every actor that `isReady` or that was waited for too long, oldest first. */
-  * takeReady (now: number, isReady: (to: ActorId) => boolean): Generator<[to: ActorId, frames: readonly HeldFrame[], expired: boolean]> {
+  *takeReady (
+    now: number,
+    isReady: (to: ActorId) => boolean
+  ): Generator<[to: ActorId, frames: readonly HeldFrame[], expired: boolean]> {
     for (const [to, queue] of this.#queues) {
       const ready = isReady(to)
       if (!ready && now < queue.deadline) continue

@@ -156,7 +156,10 @@ export class Link {
       frames++
       const code = reader.tag >>> actorIdBits
       if (code < firstPieceCode) {
-        deliver((reader.tag & 0xffffff) as ActorId, this.#codecs.decode(code, reader.memory, reader.offset, reader.length))
+        deliver(
+          (reader.tag & 0xffffff) as ActorId,
+          this.#codecs.decode(code, reader.memory, reader.offset, reader.length)
+        )
       } else {
         this.#assemble(code, deliver)
       }

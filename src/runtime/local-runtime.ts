@@ -57,8 +57,19 @@ export class LocalRuntime implements Placer {
       remove: async name => await late.runtime!.remove(name),
       move: async () => {}
     }
-    const running = late.running = await options.program.open({ system, thread, threads: 1, init: options.init, placer })
-    const runtime = late.runtime = new LocalRuntime(system, new ActorNames({ first: 1, max: slots }), running, scheduler)
+    const running = late.running = await options.program.open({
+      system,
+      thread,
+      threads: 1,
+      init: options.init,
+      placer
+    })
+    const runtime = late.runtime = new LocalRuntime(
+      system,
+      new ActorNames({ first: 1, max: slots }),
+      running,
+      scheduler
+    )
     if (options.edge !== undefined) await system.start(0 as ActorId, factoryOf(running, options.edge))
     return runtime
   }
@@ -91,8 +102,16 @@ export class LocalRuntime implements Placer {
     const { clock } = this.#scheduler
     const end = clock.monotonicMs() + followMsMax
     while (this.system.followDate()) {
-      if (clock.monotonicMs() >= end) throw new Error(`the broker has the new date, but has not done all that is due by it after ${followMsMax / 1000} s; it goes on`)
-      await new Promise<void>(resolve => { this.#scheduler.later(1, resolve) })
+      if (clock.monotonicMs() >= end) {
+        throw new Error(
+          `the broker has the new date, but has not done all that is due by it after ${
+            followMsMax / 1000
+          } s; it goes on`
+        )
+      }
+      await new Promise<void>(resolve => {
+        this.#scheduler.later(1, resolve)
+      })
     }
   }
 
@@ -108,7 +127,9 @@ export class LocalRuntime implements Placer {
     const turn = (this.#last.get(name) ?? Promise.resolve()).then(work)
     const settled = turn.catch(() => {})
     this.#last.set(name, settled)
-    await settled.then(() => { if (this.#last.get(name) === settled) this.#last.delete(name) })
+    await settled.then(() => {
+      if (this.#last.get(name) === settled) this.#last.delete(name)
+    })
     await turn
   }
 }

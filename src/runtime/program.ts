@@ -21,11 +21,11 @@ export interface Placer {
    * @param thread  where to start it; otherwise on the least loaded of the threads with the fewest of its family
    * @throws when it could not be started, or no id is left
    */
-  place (name: string, spec: ActorSpec, thread?: ThreadIndex): Promise<ActorId>
+  place(name: string, spec: ActorSpec, thread?: ThreadIndex): Promise<ActorId>
   /** Stops an actor for good and awaits its `close`. A name that is not there is fine. */
-  remove (name: string): Promise<void>
+  remove(name: string): Promise<void>
   /** Moves an actor to another thread; messages keep their order and none is lost. Its state starts anew there, from its log. */
-  move (name: string, thread: ThreadIndex): Promise<void>
+  move(name: string, thread: ThreadIndex): Promise<void>
 }
 
 export interface ThreadContext<Init = unknown> {
@@ -40,19 +40,19 @@ export interface ThreadContext<Init = unknown> {
 export interface RunningProgram {
   /** One per actor type. Called again after a crash, and on another thread after a move. */
   readonly factories: Readonly<Record<string, (spec: any, context: ActorContext) => Promise<Actor>>>
-  onEvent? (event: RuntimeEvent): void
-  setLogLevel? (level: string): void
+  onEvent?(event: RuntimeEvent): void
+  setLogLevel?(level: string): void
   /** Plain data for the supervisor's stats. */
-  stats? (): unknown
+  stats?(): unknown
   /** First step of the end: stop accepting, answer what is in flight. Actors still run, on all threads. */
-  drain? (): Promise<void>
+  drain?(): Promise<void>
   /** Last step, after all actors are stopped. */
-  close? (): Promise<void>
+  close?(): Promise<void>
 }
 
 /** A program module exports one of these as `program`. */
 export interface Program<Init = any> {
   /** Codecs of the hot messages: the same list on every thread. */
   readonly codecs: readonly MessageCodec[]
-  open (context: ThreadContext<Init>): Promise<RunningProgram>
+  open(context: ThreadContext<Init>): Promise<RunningProgram>
 }

@@ -42,12 +42,19 @@ export class RingMesh {
   /** What a thread needs to reach one other. */
   endsOf (own: ThreadIndex, other: ThreadIndex): LinkEnds {
     const { threads } = this.#options
-    return { thread: other, outgoing: this.#rings[own * threads + other]!, incoming: this.#rings[other * threads + own]!, peer: this.#words[other]! }
+    return {
+      thread: other,
+      outgoing: this.#rings[own * threads + other]!,
+      incoming: this.#rings[other * threads + own]!,
+      peer: this.#words[other]!
+    }
   }
 
   allEndsOf (own: ThreadIndex): LinkEnds[] {
     const all: LinkEnds[] = []
-    for (let other = 0; other < this.#options.threads; other++) if (other !== own) all.push(this.endsOf(own, other as ThreadIndex))
+    for (let other = 0; other < this.#options.threads; other++) {
+      if (other !== own) all.push(this.endsOf(own, other as ThreadIndex))
+    }
     return all
   }
 

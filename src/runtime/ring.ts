@@ -48,7 +48,11 @@ export function createRing (capacity: number, firstSequence = 0): SharedArrayBuf
 }
 
 /** Views on any buffer, as codecs want them. */
-export function memoryOf (buffer: ArrayBufferLike, byteOffset = 0, byteLength = buffer.byteLength - byteOffset): Memory {
+export function memoryOf (
+  buffer: ArrayBufferLike,
+  byteOffset = 0,
+  byteLength = buffer.byteLength - byteOffset
+): Memory {
   return { bytes: new Uint8Array(buffer, byteOffset, byteLength), view: new DataView(buffer, byteOffset, byteLength) }
 }
 

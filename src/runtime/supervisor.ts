@@ -109,7 +109,9 @@ export class Supervisor implements Placer {
 
   /** Starts all threads; resolves when their programs and network actors run. @throws when one of them cannot start */
   static async start (options: SupervisorOptions): Promise<Supervisor> {
-    if (!(options.threads >= 1 && options.threads <= threadsMax)) throw new RangeError(`threads must be 1 to ${threadsMax}`)
+    if (!(options.threads >= 1 && options.threads <= threadsMax)) {
+      throw new RangeError(`threads must be 1 to ${threadsMax}`)
+    }
     const supervisor = new Supervisor(options)
     try {
       await supervisor.#startAll()
@@ -205,8 +207,11 @@ export class Supervisor implements Placer {
   async #closeActors (): Promise<boolean> {
     const { closeMs, startMs } = this.#options
     // The actors of a thread that is being replaced are not closed.
-    const ended = Promise.all(this.#slots.map(async ({ index, running }) =>
-      running && await this.#call(index, startMs, control => control.close()).catch(() => false)))
+    const ended = Promise.all(
+      this.#slots.map(async ({ index, running }) =>
+        running && await this.#call(index, startMs, control => control.close()).catch(() => false)
+      )
+    )
     return await new Promise<boolean>(resolve => {
       let [closed, idleMs] = [-1, 0]
       // Counts checks instead of time: while this thread did not run, it could not see progress.
@@ -243,7 +248,9 @@ export class Supervisor implements Placer {
     this.#init = await this.#options.init
     await Promise.all(this.#slots.map(async slot => await this.#open(slot)))
     await Promise.all(this.#slots.map(async slot => await this.#startEdge(slot)))
-    if (this.#slots.some(slot => slot.thread === undefined)) throw new ThreadGone('a thread ended while the others started')
+    if (this.#slots.some(slot => slot.thread === undefined)) {
+      throw new ThreadGone('a thread ended while the others started')
+    }
     this.#started = true
     for (const slot of this.#slots) this.#becomeRunning(slot)
     const { silentMs, rssBytesMax } = this.#options
@@ -261,17 +268,21 @@ export class Supervisor implements Placer {
 
   #spawn (slot: Slot): void {
     const { threads, program, limits = {}, resourceLimits, silentMs, startMs } = this.#options
-    slot.thread = new Thread({
-      thread: slot.index,
-      threads,
-      placement: this.placement.shared,
-      words: this.#mesh.wordsOf(slot.index),
-      links: this.#mesh.allEndsOf(slot.index),
-      program: String(program),
-      beatMs: beatMsOf(silentMs),
-      placeMs: startMs,
-      limits
-    }, this, resourceLimits)
+    slot.thread = new Thread(
+      {
+        thread: slot.index,
+        threads,
+        placement: this.placement.shared,
+        words: this.#mesh.wordsOf(slot.index),
+        links: this.#mesh.allEndsOf(slot.index),
+        program: String(program),
+        beatMs: beatMsOf(silentMs),
+        placeMs: startMs,
+        limits
+      },
+      this,
+      resourceLimits
+    )
     slot.runningSince = Infinity
     const { thread } = slot
     thread.exited.then(end => this.#onExit(slot, thread, end))
@@ -314,11 +325,19 @@ export class Supervisor implements Placer {
   #lose (slot: Slot): void {
     slot.running = false
     for (const placed of this.#placed.values()) {
-      if (placed.thread === slot.index) this.placement.set(placed.id, slot.index, slot.givenUp || placed.ending ? ActorState.dead : ActorState.restarting)
+      if (placed.thread === slot.index) {
+        this.placement.set(
+          placed.id,
+          slot.index,
+          slot.givenUp || placed.ending ? ActorState.dead : ActorState.restarting
+        )
+      }
     }
     if (this.#closing) return
     for (const other of this.#slots) {
-      if (other !== slot && other.running) this.#call(other.index, this.#options.callMs, control => control.disconnect(slot.index)).catch(ignoreGone)
+      if (other !== slot && other.running) {
+        this.#call(other.index, this.#options.callMs, control => control.disconnect(slot.index)).catch(ignoreGone)
+      }
     }
   }
 
@@ -339,7 +358,9 @@ export class Supervisor implements Placer {
     const delayMs = Math.min(this.#options.restartMsMax, this.#options.restartFirstMs * 2 ** (slot.attempt - 1))
     setTimeout(() => {
       if (this.#closing) return
-      this.#replace(slot).catch(() => { if (slot.thread !== undefined) this.#terminate(slot.thread) })
+      this.#replace(slot).catch(() => {
+        if (slot.thread !== undefined) this.#terminate(slot.thread)
+      })
     }, delayMs)
   }
 
@@ -350,7 +371,10 @@ export class Supervisor implements Placer {
     const connected = this.#slots.map(async other => {
       // One that is starting has its call wait until it listens; one that is dead gets the rings when it is replaced.
       if (other !== slot && other.thread !== undefined) {
-        await other.thread.call(this.#options.openMs, control => control.connect(this.#mesh.endsOf(other.index, slot.index))).catch(ignoreGone)
+        await other.thread.call(
+          this.#options.openMs,
+          control => control.connect(this.#mesh.endsOf(other.index, slot.index))
+        ).catch(ignoreGone)
       }
     })
     await Promise.all(connected)
@@ -359,11 +383,16 @@ export class Supervisor implements Placer {
     if (slot.thread !== thread) return
     // From here on, who places an actor here starts it too.
     this.#becomeRunning(slot)
-    const actors = [...this.#placed.values()].filter(placed => placed.thread === slot.index && !placed.ending && placed.id >= this.#options.threads)
+    const actors = [...this.#placed.values()].filter(placed =>
+      placed.thread === slot.index && !placed.ending && placed.id >= this.#options.threads
+    )
     this.#onEvent({ kind: 'thread-replaced', thread: slot.index, attempt: slot.attempt, actors: actors.length })
     for (const placed of actors) {
       this.#inTurn(placed.id, async () => {
-        if (this.#placed.get(placed.id) === placed && !placed.ending && placed.thread === slot.index && slot.thread === thread) await this.#startActor(placed)
+        if (
+          this.#placed.get(placed.id) === placed && !placed.ending && placed.thread === slot.index &&
+          slot.thread === thread
+        ) await this.#startActor(placed)
       }).catch(error => this.#onEvent({ kind: 'actor-lost', actor: placed.id, error }))
     }
   }
@@ -400,7 +429,9 @@ export class Supervisor implements Placer {
     const marked = this.#slots.map(async ({ index, thread }) => {
       // One that is just starting may be connected already, so its mark is waited for too. That of a thread that dies is not: the
       // old thread hears of its death.
-      if (thread !== undefined && index !== from) await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
+      if (thread !== undefined && index !== from) {
+        await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
+      }
     })
     try {
       await Promise.all([left, ...marked])
@@ -424,7 +455,9 @@ export class Supervisor implements Placer {
     }
     // Busy threads count up to double. Idle actors count like busy ones, so this alone could put a whole topic on one thread.
     const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
-    const [best] = this.#slots.filter(slot => slot.running).sort((a, b) => relatives[a.index]! - relatives[b.index]! || load(a) - load(b))
+    const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
+      relatives[a.index]! - relatives[b.index]! || load(a) - load(b)
+    )
     if (best === undefined) throw new ThreadGone('no thread runs')
     return best.index
   }
@@ -447,7 +480,9 @@ export class Supervisor implements Placer {
     const turn = (this.#last.get(id) ?? Promise.resolve()).then(work)
     const settled = turn.catch(() => {})
     this.#last.set(id, settled)
-    settled.then(() => { if (this.#last.get(id) === settled) this.#last.delete(id) })
+    settled.then(() => {
+      if (this.#last.get(id) === settled) this.#last.delete(id)
+    })
     await turn
   }
 }

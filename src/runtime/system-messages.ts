@@ -8,9 +8,18 @@ import { ActorState } from './placement.ts'
 export const systemId = 0xffffff as ActorId
 
 /** Requests sent to the actor before `version` of its placement will not be answered. */
-export interface ActorDown extends Message { readonly kind: 'actor-down', readonly actor: ActorId, readonly version: number, readonly reason: Undeliverable['reason'] }
+export interface ActorDown extends Message {
+  readonly kind: 'actor-down'
+  readonly actor: ActorId
+  readonly version: number
+  readonly reason: Undeliverable['reason']
+}
 /** Nothing that `from` sent to the actor before will follow: the actor leaves its thread. */
-export interface EndMark extends Message { readonly kind: 'end-mark', readonly actor: ActorId, readonly from: ThreadIndex }
+export interface EndMark extends Message {
+  readonly kind: 'end-mark'
+  readonly actor: ActorId
+  readonly from: ThreadIndex
+}
 export type SystemMessage = ActorDown | EndMark
 
 export function endMark (actor: ActorId, from: ThreadIndex): EndMark {
@@ -21,9 +30,12 @@ export function endMark (actor: ActorId, from: ThreadIndex): EndMark {
 export function reasonOf (state: ActorState): Undeliverable['reason'] {
   switch (state) {
     case ActorState.starting:
-    case ActorState.restarting: return 'restarting'
+    case ActorState.restarting:
+      return 'restarting'
     case ActorState.running:
-    case ActorState.moving: return 'moved'
-    default: return 'dead'
+    case ActorState.moving:
+      return 'moved'
+    default:
+      return 'dead'
   }
 }

@@ -51,18 +51,18 @@ export interface ThreadStats {
 /** What the supervisor calls on a thread. */
 export interface ThreadControl {
   /** Resolves when the program has been opened. `init` is plain data for it. */
-  open (init: unknown): Promise<void>
-  start (id: ActorId, spec: ActorSpec): Promise<void>
-  stop (id: ActorId): Promise<void>
-  leave (id: ActorId): Promise<void>
-  markEnd (id: ActorId, to: ThreadIndex): Promise<void>
-  connect (ends: LinkEnds): Promise<void>
-  disconnect (thread: ThreadIndex): Promise<void>
-  stats (): Promise<ThreadStats>
-  setLogLevel (level: string): Promise<void>
-  drain (): Promise<void>
+  open(init: unknown): Promise<void>
+  start(id: ActorId, spec: ActorSpec): Promise<void>
+  stop(id: ActorId): Promise<void>
+  leave(id: ActorId): Promise<void>
+  markEnd(id: ActorId, to: ThreadIndex): Promise<void>
+  connect(ends: LinkEnds): Promise<void>
+  disconnect(thread: ThreadIndex): Promise<void>
+  stats(): Promise<ThreadStats>
+  setLogLevel(level: string): Promise<void>
+  drain(): Promise<void>
   /** @returns whether all actors have closed without an error */
-  close (): Promise<boolean>
+  close(): Promise<boolean>
 }
 
 export type RemoteControl = Comlink.Remote<ThreadControl>
@@ -113,7 +113,9 @@ export class Thread {
       ...(limits === undefined ? {} : { resourceLimits: limits })
     })
     this.#control = Comlink.wrap<ThreadControl>(endpointOf(this.#worker))
-    this.#worker.on('error', error => { this.#error = error instanceof Error ? error : new Error(String(error)) })
+    this.#worker.on('error', error => {
+      this.#error = error instanceof Error ? error : new Error(String(error))
+    })
     this.exited = new Promise(resolve => this.#worker.once('exit', code => {
       this.#gone = true
       port1.close()
@@ -156,7 +158,10 @@ export class Thread {
         this.#pending.delete(end)
         reject(error)
       }
-      const timer = setTimeout(() => end(new CallExpired(`thread ${this.thread} did not answer within ${deadlineMs} ms`)), deadlineMs)
+      const timer = setTimeout(
+        () => end(new CallExpired(`thread ${this.thread} did not answer within ${deadlineMs} ms`)),
+        deadlineMs
+      )
       this.#pending.add(end)
       work(this.#control).then(value => {
         clearTimeout(timer)
@@ -190,7 +195,9 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     onEvent: event => {
       running?.onEvent?.(event)
       // Only the end of the thread is certain to end what holds the actor's files; all its actors come back with another.
-      if (event.kind === 'actor-close-late') throw new Error(`actor ${event.actor} did not close within ${event.closeMs} ms`)
+      if (event.kind === 'actor-close-late') {
+        throw new Error(`actor ${event.actor} did not close within ${event.closeMs} ms`)
+      }
     },
     onTurnEnd: now => guard.check(now)
   })
@@ -206,16 +213,31 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     }
   }
   const control: ThreadControl = {
-    open: async programInit => { running = await program.open({ ...context, init: programInit }) },
+    open: async programInit => {
+      running = await program.open({ ...context, init: programInit })
+    },
     ...actorControl(system, () => running!),
-    markEnd: async (id, to) => { system.markEnd(id, to) },
-    connect: async ends => { system.connect(ends) },
-    disconnect: async thread => { system.disconnect(thread) },
+    markEnd: async (id, to) => {
+      system.markEnd(id, to)
+    },
+    connect: async ends => {
+      system.connect(ends)
+    },
+    disconnect: async thread => {
+      system.disconnect(thread)
+    },
     stats: async () => ({
-      thread: init.thread, system: system.stats(), heapUsedBytes: getHeapStatistics().used_heap_size, program: running?.stats?.()
+      thread: init.thread,
+      system: system.stats(),
+      heapUsedBytes: getHeapStatistics().used_heap_size,
+      program: running?.stats?.()
     }),
-    setLogLevel: async level => { running?.setLogLevel?.(level) },
-    drain: async () => { await running?.drain?.() },
+    setLogLevel: async level => {
+      running?.setLogLevel?.(level)
+    },
+    drain: async () => {
+      await running?.drain?.()
+    },
     close: async () => {
       const clean = await system.close(() => Atomics.add(new Int32Array(init.words), closedWord, 1))
       await running?.close?.()
@@ -225,11 +247,20 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
   Comlink.expose(control, endpointOf(port))
 }
 
-function actorControl (system: ActorSystem, running: () => RunningProgram): Pick<ThreadControl, 'start' | 'stop' | 'leave'> {
+function actorControl (
+  system: ActorSystem,
+  running: () => RunningProgram
+): Pick<ThreadControl, 'start' | 'stop' | 'leave'> {
   return {
-    start: async (id, spec) => { await system.start(id, factoryOf(running(), spec)) },
-    stop: async id => { await system.stop(id) },
-    leave: async id => { await system.leave(id) }
+    start: async (id, spec) => {
+      await system.start(id, factoryOf(running(), spec))
+    },
+    stop: async id => {
+      await system.stop(id)
+    },
+    leave: async id => {
+      await system.leave(id)
+    }
   }
 }
 
@@ -259,7 +290,10 @@ function startBeat (words: Int32Array, beatMs: number): void {
 async function within<T> (deadlineMs: number, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new CallExpired(`the supervisor did not answer within ${deadlineMs} ms`)), deadlineMs)
+    timer = setTimeout(
+      () => reject(new CallExpired(`the supervisor did not answer within ${deadlineMs} ms`)),
+      deadlineMs
+    )
   })
   try {
     return await Promise.race([work, late])

@@ -88,7 +88,13 @@ export class TimingWheel {
   }
 
   get stats (): TimingWheelStats {
-    return { tasks: this.#count, slots: loose, tickMs: widths[0]!, currentSlot: this.#position & ringMask, bytes: this.#next.length * placeBytes }
+    return {
+      tasks: this.#count,
+      slots: loose,
+      tickMs: widths[0]!,
+      currentSlot: this.#position & ringMask,
+      bytes: this.#next.length * placeBytes
+    }
   }
 
   /**
@@ -213,7 +219,9 @@ export class TimingWheel {
   #moveAhead (now: number, max: number): void {
     this.#moveTo(now)
     let left = max
-    for (let level = 1; level <= top && left > 0; level++) left = this.#moveFrom(slotOf(level, Math.floor(now / widths[level]!) + 1), left)
+    for (let level = 1; level <= top && left > 0; level++) {
+      left = this.#moveFrom(slotOf(level, Math.floor(now / widths[level]!) + 1), left)
+    }
   }
 
   /** The clock was set back. Which slot is right depends on the position, so all entries need new ones. */
@@ -232,7 +240,9 @@ export class TimingWheel {
 
   #moveTo (position: number): void {
     this.#position = position
-    for (let level = 0; level < top; level++) this.#ends[level] = (Math.floor(position / widths[level + 1]!) + 2) * widths[level + 1]!
+    for (let level = 0; level < top; level++) {
+      this.#ends[level] = (Math.floor(position / widths[level + 1]!) + 2) * widths[level + 1]!
+    }
     this.#ends[top] = (Math.floor(position / widths[top]!) + ringSlots) * widths[top]!
   }
 

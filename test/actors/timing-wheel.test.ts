@@ -26,7 +26,9 @@ class Thread {
       this.timers.push({ at: this.now + delayMs, id: ++this.#ids, message })
       return this.#ids
     },
-    cancel: (id: number) => { this.timers = this.timers.filter(timer => timer.id !== id) }
+    cancel: (id: number) => {
+      this.timers = this.timers.filter(timer => timer.id !== id)
+    }
   } as unknown as Outbox
 
   tell (message: object): void {

@@ -39,6 +39,9 @@ export async function checkYear (t: Test, brokers: number): Promise<void> {
   for (const [name, of] of Object.entries(figures)) {
     const first = Math.max(...weeks.slice(0, weekCount / 2).map(of))
     const second = Math.max(...weeks.slice(weekCount / 2).map(of))
-    t.ok(second <= 1.25 * first, `${name}: the second half of the year needs about as much as the first`, { first, second })
+    t.ok(second <= 1.25 * first, `${name}: the second half of the year needs about as much as the first`, {
+      first,
+      second
+    })
   }
 }

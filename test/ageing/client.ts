@@ -36,7 +36,9 @@ export class BlockingClient {
 
   coordinator (keyType: number, key: string): Route {
     return () => {
-      return this.#at(this.#once(this.anyBroker(), findCoordinator, 4, { keyType, coordinatorKeys: [key] })?.coordinators[0]?.host)
+      return this.#at(
+        this.#once(this.anyBroker(), findCoordinator, 4, { keyType, coordinatorKeys: [key] })?.coordinators[0]?.host
+      )
     }
   }
 
@@ -54,7 +56,9 @@ export class BlockingClient {
   #once<A extends AnyApi> (server: Server | undefined, api: A, version: number, request: RequestToWrite<A>): Answer<A> {
     if (server === undefined) return undefined
     let result: { response: Answer<A> } | undefined
-    this.#client.call(server, api, version, request, response => { result = { response } }, requestMs)
+    this.#client.call(server, api, version, request, response => {
+      result = { response }
+    }, requestMs)
     this.#machines.until(`${api.name} is answered`, () => result !== undefined)
     return result!.response
   }
@@ -66,5 +70,7 @@ export class BlockingClient {
 
 function hasError (value: unknown): boolean {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return false
-  return Object.entries(value).some(([name, inner]) => name === 'errorCode' ? inner !== ErrorCode.NONE : hasError(inner))
+  return Object.entries(value).some(([name, inner]) =>
+    name === 'errorCode' ? inner !== ErrorCode.NONE : hasError(inner)
+  )
 }

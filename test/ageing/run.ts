@@ -16,10 +16,23 @@ const { waiting } = await fromLoop(() => liveYear({
   trace: values.trace === undefined ? undefined : new Trace(console.log, Number(values.trace) * 1e6),
   onWeek: ({ number, load, aliveBytes, diskBytes, files, descriptors, memoryBytes, start, missing }, { brokers }) => {
     print(
-      number, load, formatBytes(aliveBytes), formatBytes(diskBytes), files, descriptors, formatBytes(memoryBytes),
-      Math.round(start.ms), start.operations, formatBytes(start.bytesRead), missing
+      number,
+      load,
+      formatBytes(aliveBytes),
+      formatBytes(diskBytes),
+      files,
+      descriptors,
+      formatBytes(memoryBytes),
+      Math.round(start.ms),
+      start.operations,
+      formatBytes(start.bytesRead),
+      missing
     )
-    if (number === Number(values.files)) for (const [path, bytes] of brokers[0]!.disk.sizes) print(bytes, ` ${path}`)
+    if (number === Number(values.files)) {
+      for (const [path, bytes] of brokers[0]!.disk.sizes) {
+        print(bytes, ` ${path}`)
+      }
+    }
   }
 }))
 console.log(`${waiting.found.length} of ${waiting.stored.length} messages and jobs that waited all year have arrived`)

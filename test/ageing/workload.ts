@@ -125,7 +125,12 @@ export class Workload {
     this.#client.call(this.#client.anyBroker, createTopics, 7, { topics: [topic], timeoutMs: 10_000 })
   }
 
-  #produce (name: string, values: readonly string[], more: Partial<BatchInput> = {}, transactionalId: string | null = null): void {
+  #produce (
+    name: string,
+    values: readonly string[],
+    more: Partial<BatchInput> = {},
+    transactionalId: string | null = null
+  ): void {
     const batch = this.#batch(name, values.map(value => ({ value })), more)
     this.#client.call(this.#client.leader(name), produce, 9, { acks: -1, transactionalId, ...batch })
     if (name in topics) this.#expect(values)
@@ -153,16 +158,30 @@ export class Workload {
 
   #identity (transactionalId: string | null): { readonly producerId: number, readonly producerEpoch: number } {
     const client = this.#client
-    const route = transactionalId === null ? client.anyBroker : client.coordinator(CoordinatorKey.transaction, transactionalId)
-    const { producerId, producerEpoch } = client.call(route, initProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000 })
+    const route = transactionalId === null
+      ? client.anyBroker
+      : client.coordinator(CoordinatorKey.transaction, transactionalId)
+    const { producerId, producerEpoch } = client.call(route, initProducerId, 4, {
+      transactionalId,
+      transactionTimeoutMs: 60_000
+    })
     return { producerId, producerEpoch }
   }
 
   #transact (transactionalId: string, committed: boolean): void {
     const route = this.#client.coordinator(CoordinatorKey.transaction, transactionalId)
     const identity = this.#identity(transactionalId)
-    this.#client.call(route, addPartitionsToTxn, 3, { transactionalId, ...identity, topics: [{ name: 'transfers', partitions: [0] }] })
-    this.#produce('transfers', this.#values(), { ...identity, baseSequence: 0, attributes: transactionalAttribute }, transactionalId)
+    this.#client.call(route, addPartitionsToTxn, 3, {
+      transactionalId,
+      ...identity,
+      topics: [{ name: 'transfers', partitions: [0] }]
+    })
+    this.#produce(
+      'transfers',
+      this.#values(),
+      { ...identity, baseSequence: 0, attributes: transactionalAttribute },
+      transactionalId
+    )
     this.#client.call(route, endTxn, 3, { transactionalId, ...identity, committed })
   }
 
@@ -170,18 +189,41 @@ export class Workload {
     const client = this.#client
     const route = client.coordinator(CoordinatorKey.group, groupId)
     const protocols = [{ name: 'range', metadata: new Uint8Array(100) }]
-    const joining = { groupId, memberId: '', sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 1000, protocolType: 'ageing', protocols }
+    const joining = {
+      groupId,
+      memberId: '',
+      sessionTimeoutMs: 30_000,
+      rebalanceTimeoutMs: 1000,
+      protocolType: 'ageing',
+      protocols
+    }
     const { memberId, generationId } = client.call(route, joinGroup, 3, joining)
-    client.call(route, syncGroup, 3, { groupId, memberId, generationId, assignments: [{ memberId, assignment: new Uint8Array(100) }] })
+    client.call(route, syncGroup, 3, {
+      groupId,
+      memberId,
+      generationId,
+      assignments: [{ memberId, assignment: new Uint8Array(100) }]
+    })
     for (let i = 0; i < batchRecords; i++) {
       const offsets = [{ name: 'events', partitions: [{ index: 0, committedOffset: this.#serial++ }] }]
-      client.call(route, offsetCommit, 8, { groupId, memberId, generationIdOrMemberEpoch: generationId, topics: offsets })
+      client.call(route, offsetCommit, 8, {
+        groupId,
+        memberId,
+        generationIdOrMemberEpoch: generationId,
+        topics: offsets
+      })
     }
     client.call(route, leaveGroup, 2, { groupId, memberId })
   }
 
   #put (tube: string, values: readonly string[]): void {
-    const jobs = values.map(value => ({ tube, priority: 0, ttrMs: 60_000, ownId: serialOf(value), body: Buffer.from(value) }))
+    const jobs = values.map(value => ({
+      tube,
+      priority: 0,
+      ttrMs: 60_000,
+      ownId: serialOf(value),
+      body: Buffer.from(value)
+    }))
     this.#client.call(this.#client.leader(jobsTopic.name), jobPut, 0, { jobs })
   }
 
@@ -202,7 +244,9 @@ export class Workload {
   #read (name: string): string[] {
     const client = this.#client
     const leader = client.leader(name)
-    const earliest = client.call(leader, listOffsets, 5, { topics: [{ name, partitions: [{ index: 0, timestamp: -2 }] }] })
+    const earliest = client.call(leader, listOffsets, 5, {
+      topics: [{ name, partitions: [{ index: 0, timestamp: -2 }] }]
+    })
     let fetchOffset = Math.max(this.#positions.get(name) ?? 0, earliest.topics[0]!.partitions[0]!.offset)
     const values: string[] = []
     for (;;) {
@@ -211,7 +255,11 @@ export class Workload {
       const records = response.topics[0]!.partitions[0]!.records ?? new Uint8Array()
       if (records.length === 0) break
       values.push(...recordsIn(records).filter(({ offset }) => offset >= fetchOffset).map(({ value }) => value))
-      for (let at = 0; at + 12 <= records.length && at + batchBytesOf(records, at) <= records.length; at += batchBytesOf(records, at)) {
+      for (
+        let at = 0;
+        at + 12 <= records.length && at + batchBytesOf(records, at) <= records.length;
+        at += batchBytesOf(records, at)
+      ) {
         fetchOffset = nextOffsetOf(records, at)
       }
     }

@@ -80,10 +80,14 @@ function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'de
   collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   // A simulated disk has each file twice, as cached and as synced, in pages of 4 KiB.
-  const diskMemoryBytes = sum(disks.flatMap(({ sizes }) => [...sizes.values()]).map(bytes => 2 * 4096 * Math.ceil(bytes / 4096)))
+  const diskMemoryBytes = sum(
+    disks.flatMap(({ sizes }) => [...sizes.values()]).map(bytes => 2 * 4096 * Math.ceil(bytes / 4096))
+  )
   return {
     files: highest(({ sizes }) => sizes.size),
-    diskBytes: highest(({ sizes, open }) => sum(sizes.values()) + sum(open.map(({ path, bytes }) => sizes.has(path) ? 0 : bytes))),
+    diskBytes: highest(({ sizes, open }) =>
+      sum(sizes.values()) + sum(open.map(({ path, bytes }) => sizes.has(path) ? 0 : bytes))
+    ),
     descriptors: highest(({ open }) => open.length),
     memoryBytes: heapUsed + arrayBuffers - diskMemoryBytes
   }

@@ -8,7 +8,11 @@ t.test('a seed gives the same numbers again, another seed others', async t => {
   }
   t.same(draw(1), draw(1))
   t.notSame(draw(1), draw(2))
-  t.same(draw(7).slice(0, 3), [888617221, 1677882914, 1993636295], 'the same on every machine: recorded simulations depend on it')
+  t.same(
+    draw(7).slice(0, 3),
+    [888617221, 1677882914, 1993636295],
+    'the same on every machine: recorded simulations depend on it'
+  )
 })
 
 t.test('numbers fill their ranges', async t => {

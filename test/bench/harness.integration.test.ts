@@ -14,13 +14,21 @@ t.test('percentiles are exact', async t => {
 })
 
 t.test('options', async t => {
-  t.match(benchOptions(['produce', '--smoke', '--rows', 'a,b', '--rounds=3']), { smoke: true, again: false, rounds: 3, rows: ['a', 'b'], names: ['produce'], out: undefined })
+  t.match(benchOptions(['produce', '--smoke', '--rows', 'a,b', '--rounds=3']), {
+    smoke: true,
+    again: false,
+    rounds: 3,
+    rows: ['a', 'b'],
+    names: ['produce'],
+    out: undefined
+  })
   t.throws(() => benchOptions(['--rounds', '0']), /--rounds 0/)
   t.throws(() => benchOptions(['--nonsense']))
 })
 
 t.test('a checksum depends on values and order', async t => {
-  const sum = (...values: number[]): string => values.reduce((checksum, value) => checksum.add(value), new Checksum()).toString()
+  const sum = (...values: number[]): string =>
+    values.reduce((checksum, value) => checksum.add(value), new Checksum()).toString()
   t.equal(sum(1, 2), sum(1, 2))
   t.not(sum(1, 2), sum(2, 1))
   t.not(sum(1), sum(1 + 2 ** 32))
@@ -30,10 +38,24 @@ t.test('results go on where they stopped', async t => {
   const out = mkdtempSync(join(tmpdir(), 'ringmq-bench-'))
   t.teardown(() => rmSync(out, { recursive: true }))
   let runs = 0
-  const run = (): Measurement => ({ messages: 100, bytes: 1000, seconds: 2, cpu: { user: 1, system: 3 }, checksum: String(++runs) })
+  const run = (): Measurement => ({
+    messages: 100,
+    bytes: 1000,
+    seconds: 2,
+    cpu: { user: 1, system: 3 },
+    checksum: String(++runs)
+  })
   const options = { smoke: true, again: false, out }
   const first = await new Results('x', options).measure('b', { p: 1, q: 'z' }, run)
-  t.match(first, { bench: 'b', round: 0, checksum: '1', messagesPerSecond: 50, bytesPerSecond: 500, cpuPerMillion: { user: 1e4, system: 3e4 }, node: process.version })
+  t.match(first, {
+    bench: 'b',
+    round: 0,
+    checksum: '1',
+    messagesPerSecond: 50,
+    bytesPerSecond: 500,
+    cpuPerMillion: { user: 1e4, system: 3e4 },
+    node: process.version
+  })
   const again = new Results('x', options)
   t.ok(again.has('b', { q: 'z', p: 1 }), 'the order of settings does not matter')
   t.same(await again.measure('b', { q: 'z', p: 1 }, run), JSON.parse(JSON.stringify(first)))
@@ -59,13 +81,38 @@ t.test('servers are started, waited for and ended', async t => {
   t.teardown(() => rmSync(out, { recursive: true }))
   const logFile = join(out, 'server.log')
   let asked = 0
-  const server = await Server.start({ name: 'sleeper', command: process.execPath, args: ['-e', 'setInterval(() => {}, 1000)'], logFile }, async () => ++asked > 2)
+  const server = await Server.start({
+    name: 'sleeper',
+    command: process.execPath,
+    args: ['-e', 'setInterval(() => {}, 1000)'],
+    logFile
+  }, async () => ++asked > 2)
   t.ok(server.memory.rssBytes > 0)
   await server.stop()
   t.throws(() => process.kill(server.pid, 0), 'it is gone')
   await server.stop()
-  await t.rejects(Server.start({ name: 'dier', command: process.execPath, args: ['-e', 'console.log("no luck"); process.exit(3)'], logFile }, async () => false), /dier did not answer .*exit 3.*no luck/s)
-  await t.rejects(Server.start({ name: 'absent', command: join(out, 'nothing'), args: [], logFile }, async () => false), /ENOENT/)
-  t.equal((await runProgram(process.execPath, ['-e', 'process.stdin.pipe(process.stdout)'], { withinMs: 60_000, input: 'hello' })).stdout, 'hello')
-  await t.rejects(runProgram(process.execPath, ['-e', 'console.error("bad"); process.exit(1)'], { withinMs: 60_000 }), /bad/)
+  await t.rejects(
+    Server.start({
+      name: 'dier',
+      command: process.execPath,
+      args: ['-e', 'console.log("no luck"); process.exit(3)'],
+      logFile
+    }, async () => false),
+    /dier did not answer .*exit 3.*no luck/s
+  )
+  await t.rejects(
+    Server.start({ name: 'absent', command: join(out, 'nothing'), args: [], logFile }, async () => false),
+    /ENOENT/
+  )
+  t.equal(
+    (await runProgram(process.execPath, ['-e', 'process.stdin.pipe(process.stdout)'], {
+      withinMs: 60_000,
+      input: 'hello'
+    })).stdout,
+    'hello'
+  )
+  await t.rejects(
+    runProgram(process.execPath, ['-e', 'console.error("bad"); process.exit(1)'], { withinMs: 60_000 }),
+    /bad/
+  )
 })

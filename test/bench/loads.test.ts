@@ -8,9 +8,23 @@ import { startLimit } from '../../bench/subjects.ts'
 import { crcFits, Reader, recordBatch, Writer } from '../../bench/wire.ts'
 
 t.test('what is written by hand reads back', async t => {
-  const bytes = new Writer(1).int8(-1).int16(-2).int32(-3).int64(2 ** 40 + 5).string('ä').string(null).data(Buffer.from('xyz')).list([1, 2], item => item).view()
+  const bytes = new Writer(1).int8(-1).int16(-2).int32(-3).int64(2 ** 40 + 5).string('ä').string(null).data(
+    Buffer.from('xyz')
+  ).list([1, 2], item => item).view()
   const reader = new Reader(bytes)
-  t.same([reader.int8(), reader.int16(), reader.int32(), reader.int64(), reader.string(), reader.string(), reader.data().toString(), reader.int32()], [-1, -2, -3, 2 ** 40 + 5, 'ä', null, 'xyz', 2])
+  t.same(
+    [
+      reader.int8(),
+      reader.int16(),
+      reader.int32(),
+      reader.int64(),
+      reader.string(),
+      reader.string(),
+      reader.data().toString(),
+      reader.int32()
+    ],
+    [-1, -2, -3, 2 ** 40 + 5, 'ä', null, 'xyz', 2]
+  )
   t.throws(() => reader.int8(), RangeError)
 })
 
@@ -59,13 +73,47 @@ t.test('loads on the limit', async t => {
     const limit = await startLimit({ flush })
     t.teardown(async () => await limit.stop())
     const target = { port: limit.port, serverPid: limit.server.pid, valueBytes: 1000 }
-    const produced = await runLoad({ load: 'produce', ...target, topic: 'one', connections: 3, inFlight: 2, warmupRequests: 10, requests: 100 })
+    const produced = await runLoad({
+      load: 'produce',
+      ...target,
+      topic: 'one',
+      connections: 3,
+      inFlight: 2,
+      warmupRequests: 10,
+      requests: 100
+    })
     t.match(produced, { messages: 100, bytes: 100_000, checksum: '011512f2' })
-    const spread = await runLoad({ load: 'produce', ...target, topic: 'spread', partitions: 8, recordsPerBatch: 70, connections: 2, inFlight: 5, warmupRequests: 0, requests: 50 })
+    const spread = await runLoad({
+      load: 'produce',
+      ...target,
+      topic: 'spread',
+      partitions: 8,
+      recordsPerBatch: 70,
+      connections: 2,
+      inFlight: 5,
+      warmupRequests: 0,
+      requests: 50
+    })
     t.match(spread, { messages: 3500, bytes: 3_500_000 })
-    const fetched = await runLoad({ load: 'fetch', ...target, topic: 'read', partitions: 2, connections: 1, maxBytes: 40_000, messages: 300, passes: 2 })
+    const fetched = await runLoad({
+      load: 'fetch',
+      ...target,
+      topic: 'read',
+      partitions: 2,
+      connections: 1,
+      maxBytes: 40_000,
+      messages: 300,
+      passes: 2
+    })
     t.match(fetched, { messages: 600 })
-    const waited = await runLoad({ load: 'latency', ...target, topic: 'wait', perSecond: 1000, warmupMessages: 5, messages: 50 })
+    const waited = await runLoad({
+      load: 'latency',
+      ...target,
+      topic: 'wait',
+      perSecond: 1000,
+      warmupMessages: 5,
+      messages: 50
+    })
     t.match(waited, { messages: 50, latencyMs: { p50: Number, p999: Number } })
   }
 })

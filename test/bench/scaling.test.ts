@@ -4,11 +4,25 @@ import { type Arrivals, simulate } from '../../bench/scaling/arrivals.ts'
 import { type Costs, costsOf, type Sample, type Samples } from '../../bench/scaling/costs.ts'
 
 const costs: Costs = { request: 8, write: 4, turn: 16, link: 0.25, hop: 2, bell: 6 }
-const arrivals: Arrivals = { threads: 1, addresses: false, connectionsPerThread: 1, partitionsPerThread: 1, roundTripUs: 0, requestsPerThread: 6400, seed: 1 }
+const arrivals: Arrivals = {
+  threads: 1,
+  addresses: false,
+  connectionsPerThread: 1,
+  partitionsPerThread: 1,
+  roundTripUs: 0,
+  requestsPerThread: 6400,
+  seed: 1
+}
 
 function sample (turns: number, writes: number, { hops = 0, bells = 0, links = 0 } = {}): Sample {
   const { request, write, turn, link, hop, bell } = costs
-  return { cpuUs: request + writes * write + turns * (turn + links * link) + hops * hop + bells * (bell + turn), writes, hops, bells, links }
+  return {
+    cpuUs: request + writes * write + turns * (turn + links * link) + hops * hop + bells * (bell + turn),
+    writes,
+    hops,
+    bells,
+    links
+  }
 }
 
 const samples: Samples = {
@@ -23,8 +37,14 @@ const samples: Samples = {
 }
 
 t.test('the costs of the steps are told from the loads', t => {
-  for (const [step, us] of Object.entries(costsOf(samples))) t.equal(us.toFixed(6), costs[step as keyof Costs].toFixed(6), step)
-  t.equal(costsOf({ ...samples, amongMany: { ...samples.amongMany, cpuUs: samples.alone.cpuUs - 1 } }).link, 0, 'noise makes no gain')
+  for (const [step, us] of Object.entries(costsOf(samples))) {
+    t.equal(us.toFixed(6), costs[step as keyof Costs].toFixed(6), step)
+  }
+  t.equal(
+    costsOf({ ...samples, amongMany: { ...samples.amongMany, cpuUs: samples.alone.cpuUs - 1 } }).link,
+    0,
+    'noise makes no gain'
+  )
   t.throws(() => costsOf({ ...samples, shared: samples.alone }), /too much alike/)
   t.end()
 })

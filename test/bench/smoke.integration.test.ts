@@ -7,7 +7,20 @@ import type { Result } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 
 /** The name of the bench, and how many results a smoke run gives. */
-const benches: Record<string, number> = { produce: 4, fetch: 2, latency: 2, startup: 2, threads: 10, scaling: 8, jobs: 3, 'waiting-jobs': 1, 'jobs-library': 2, sdk: 6, ordered: 7, 'slow-disk': 2 }
+const benches: Record<string, number> = {
+  produce: 4,
+  fetch: 2,
+  latency: 2,
+  startup: 2,
+  threads: 10,
+  scaling: 8,
+  jobs: 3,
+  'waiting-jobs': 1,
+  'jobs-library': 2,
+  sdk: 6,
+  ordered: 7,
+  'slow-disk': 2
+}
 
 t.setTimeout(600_000)
 
@@ -15,38 +28,70 @@ for (const [name, count] of Object.entries(benches)) {
   t.test(name, async t => {
     const out = mkdtempSync(join(tmpdir(), 'ringmq-bench-'))
     t.teardown(() => rmSync(out, { recursive: true }))
-    const { stdout } = await runProgram(process.execPath, [join('bench', `${name}.ts`), '--smoke', '--out', out, '--servers', 'ringmq,limit'], { withinMs: 300_000 })
+    const { stdout } = await runProgram(process.execPath, [
+      join('bench', `${name}.ts`),
+      '--smoke',
+      '--out',
+      out,
+      '--servers',
+      'ringmq,limit'
+    ], { withinMs: 300_000 })
     t.match(stdout, /[|│]/)
     t.same(readdirSync(out), [`${name}.jsonl`])
-    const lines = readFileSync(join(out, `${name}.jsonl`), 'utf8').trim().split('\n').map(line => JSON.parse(line) as Result)
+    const lines = readFileSync(join(out, `${name}.jsonl`), 'utf8').trim().split('\n').map(line =>
+      JSON.parse(line) as Result
+    )
     t.equal(lines.length, count)
     const checksums = new Map<string, string>()
     for (const line of lines) {
-      t.match(line, { commit: 'smoke', node: process.version, machine: String, messages: Number, seconds: Number, checksum: /^([0-9a-f]{8}|ready)$/ })
+      t.match(line, {
+        commit: 'smoke',
+        node: process.version,
+        machine: String,
+        messages: Number,
+        seconds: Number,
+        checksum: /^([0-9a-f]{8}|ready)$/
+      })
       t.ok(line.messages > 0 && line.seconds > 0)
       const { server, flush, ...work } = line.settings
       const key = JSON.stringify([line.bench, work])
-      if (server !== undefined && line.bench !== 'startup') t.equal(checksums.get(key) ?? line.checksum, line.checksum, `${key}: the same comes out of every server`)
+      if (server !== undefined && line.bench !== 'startup') {
+        t.equal(checksums.get(key) ?? line.checksum, line.checksum, `${key}: the same comes out of every server`)
+      }
       checksums.set(key, line.checksum)
     }
   })
 }
 
 t.test('peers', async t => {
-  const args = ['--smoke', '--rows', 'produce-raw,one-record,latency', '--servers', 'iggy,tansu,limit,ringmq-one,ringmq-addresses', '8x1']
-  const { stdout, stderr } = await runProgram(process.execPath, [join('bench', 'peers', 'run.ts'), ...args], { withinMs: 300_000 })
+  const args = [
+    '--smoke',
+    '--rows',
+    'produce-raw,one-record,latency',
+    '--servers',
+    'iggy,tansu,limit,ringmq-one,ringmq-addresses',
+    '8x1'
+  ]
+  const { stdout, stderr } = await runProgram(process.execPath, [join('bench', 'peers', 'run.ts'), ...args], {
+    withinMs: 300_000
+  })
   t.equal(stdout.match(/^\| work \| figure .*\| limit \| RingMQ, 1 thread \| RingMQ, thread addresses \|/gm)?.length, 2)
   t.match(stdout, '### latency\n\n| work | figure | limit | RingMQ, thread addresses |')
   t.match(stdout, '| user CPU-s per GB |')
   t.match(stdout, 'one-record produce, 8 connections')
   t.notMatch(stdout, '64 connections')
   t.ok(stdout.includes('| Iggy |') || stderr.includes('left out: iggy: '), 'Iggy is measured, or said to be missing')
-  t.ok(stdout.includes('| Tansu, SQLite |') || stderr.includes('left out: tansu: '), 'Tansu is measured, or said to be missing')
+  t.ok(
+    stdout.includes('| Tansu, SQLite |') || stderr.includes('left out: tansu: '),
+    'Tansu is measured, or said to be missing'
+  )
 })
 
 t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compare with' }, async t => {
   const { stdout } = await runProgram(process.execPath, [join('bench', 'compare.ts'), '--smoke'], { withinMs: 300_000 })
   t.match(stdout, /^\| one-record (\| [^|]+){5}\|\n\| batches (\| [^|]+){5}\|$/m)
-  const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], { withinMs: 300_000 })
+  const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], {
+    withinMs: 300_000
+  })
   t.match(sdk.stdout, /^send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\nrun: /)
 })

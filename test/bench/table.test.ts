@@ -4,7 +4,21 @@ import { allCases } from '../../bench/peers/rows.ts'
 import { markdownTable } from '../../bench/peers/table.ts'
 
 const line = (messagesPerSecond: number): Result => ({
-  bench: 'b', settings: {}, round: 0, commit: 'c', node: 'v', machine: 'm', time: '', messages: 1, bytes: 1, seconds: 1, checksum: '', messagesPerSecond, bytesPerSecond: 1, cpuPerMillion: { user: messagesPerSecond, system: 0 }, latencyMs: { p50: 1, p99: 2, p999: 3 }
+  bench: 'b',
+  settings: {},
+  round: 0,
+  commit: 'c',
+  node: 'v',
+  machine: 'm',
+  time: '',
+  messages: 1,
+  bytes: 1,
+  seconds: 1,
+  checksum: '',
+  messagesPerSecond,
+  bytesPerSecond: 1,
+  cpuPerMillion: { user: messagesPerSecond, system: 0 },
+  latencyMs: { p50: 1, p99: 2, p999: 3 }
 })
 
 t.test('medians and ratios; servers that were not measured have no column', async t => {
@@ -20,7 +34,12 @@ t.test('medians and ratios; servers that were not measured have no column', asyn
 
 t.test('what syncs is compared with Kafka as it is', async t => {
   const work = allCases(true).find(({ row }) => row === 'produce-1k-synced')!
-  const results = new Map(['kafka os', 'ringmq always', 'limit always'].map((label, index) => [label, [{ ...line(1), bytesPerSecond: [2e6, 8e6, 16e6][index]! }]]))
+  const results = new Map(
+    ['kafka os', 'ringmq always', 'limit always'].map((
+      label,
+      index
+    ) => [label, [{ ...line(1), bytesPerSecond: [2e6, 8e6, 16e6][index]! }]])
+  )
   const lines = markdownTable([{ work, results }]).split('\n')
   t.equal(lines[0], '| work | figure | Kafka | limit | RingMQ | RingMQ ÷ Kafka | RingMQ ÷ limit |')
   t.match(lines.at(-1), '| MB/s | 2 | 16 | 8 | 4 | 0.5 |')
@@ -28,9 +47,16 @@ t.test('what syncs is compared with Kafka as it is', async t => {
 
 t.test('a server that is measured with and without syncs has a column for each, and is compared with its like', async t => {
   const work = allCases(true).find(({ row }) => row === 'offset-commit')!
-  const results = new Map(Object.entries({ 'kafka os': 10, 'ringmq os': 20, 'kafka always': 1, 'ringmq always': 5 }).map(([label, rate]) => [label, [line(rate)]]))
+  const results = new Map(
+    Object.entries({ 'kafka os': 10, 'ringmq os': 20, 'kafka always': 1, 'ringmq always': 5 }).map((
+      [label, rate]
+    ) => [label, [line(rate)]])
+  )
   const lines = markdownTable([{ work, results }]).split('\n')
-  t.equal(lines[0], '| work | figure | Kafka `os` | RingMQ `os` | Kafka `always` | RingMQ `always` | RingMQ `os` ÷ Kafka | RingMQ `always` ÷ Kafka |')
+  t.equal(
+    lines[0],
+    '| work | figure | Kafka `os` | RingMQ `os` | Kafka `always` | RingMQ `always` | RingMQ `os` ÷ Kafka | RingMQ `always` ÷ Kafka |'
+  )
   t.match(lines[3], '| requests/s | 10 | 20 | 1 | 5 | 2 | 5 |')
 })
 

@@ -8,7 +8,9 @@ import { temporaryFolder } from './kit.ts'
 
 interface Status {
   readonly controller: number | null
-  readonly brokers: ReadonlyArray<{ readonly nodeId: number, readonly name: string, readonly raftPort: number, readonly state: string }>
+  readonly brokers: ReadonlyArray<
+    { readonly nodeId: number, readonly name: string, readonly raftPort: number, readonly state: string }
+  >
 }
 
 /**
@@ -34,7 +36,12 @@ export class Brokers {
   }
 
   static async three (t: Test, options: BrokerOptions = {}): Promise<Brokers> {
-    const brokers = new Brokers(t, await temporaryFolder(t), await Promise.all([freePort(), freePort(), freePort()]), options)
+    const brokers = new Brokers(
+      t,
+      await temporaryFolder(t),
+      await Promise.all([freePort(), freePort(), freePort()]),
+      options
+    )
     await Promise.all([0, 1, 2].map(async index => await brokers.start(index)))
     await brokers.live()
     return brokers
@@ -75,7 +82,12 @@ export class Brokers {
   async live (): Promise<void> {
     await until(async () => {
       const all = await Promise.all([...this.running.keys()].map(async index => await this.status(index)))
-      return all.every(({ controller, brokers }) => controller !== null && brokers.length === 3 && brokers.every(({ state, name, raftPort }) => state === 'live' && raftPort === this.raftPorts[Number(name.at(-1))]))
+      return all.every(({ controller, brokers }) =>
+        controller !== null && brokers.length === 3 &&
+        brokers.every(({ state, name, raftPort }) =>
+          state === 'live' && raftPort === this.raftPorts[Number(name.at(-1))]
+        )
+      )
     }, 'all are there, for everybody')
   }
 }

@@ -19,7 +19,11 @@ const partitions = 2
 const perPartition = 30
 
 function clientOf ({ address }: Broker): Kafka {
-  return new kafkajs.Kafka({ brokers: [address], logLevel: kafkajs.logLevel.NOTHING, retry: { initialRetryTime: 50, retries: 20 } })
+  return new kafkajs.Kafka({
+    brokers: [address],
+    logLevel: kafkajs.logLevel.NOTHING,
+    retry: { initialRetryTime: 50, retries: 20 }
+  })
 }
 
 /** Reads until it has so many messages. */
@@ -42,14 +46,24 @@ t.test('each message of a chain is in its output once, also when transactions ar
   const kafka = clientOf(await openBroker(t, { threads: 2 }))
   const admin = kafka.admin()
   await admin.connect()
-  await admin.createTopics({ topics: [{ topic: 'in', numPartitions: partitions }, { topic: 'out', numPartitions: partitions }] })
+  await admin.createTopics({
+    topics: [{ topic: 'in', numPartitions: partitions }, { topic: 'out', numPartitions: partitions }]
+  })
   const source = kafka.producer()
   await source.connect()
-  const inputs = Array.from({ length: partitions * perPartition }, (_, i) => ({ partition: i % partitions, value: String(i) }))
+  const inputs = Array.from({ length: partitions * perPartition }, (_, i) => ({
+    partition: i % partitions,
+    value: String(i)
+  }))
   await source.send({ topic: 'in', messages: inputs })
 
   const producer = kafka.producer({ transactionalId: 'chain', maxInFlightRequests: 1, idempotent: true })
-  const consumer = kafka.consumer({ groupId: 'chain', readUncommitted: false, maxBytesPerPartition: 1, maxWaitTimeInMs: 100 })
+  const consumer = kafka.consumer({
+    groupId: 'chain',
+    readUncommitted: false,
+    maxBytesPerPartition: 1,
+    maxWaitTimeInMs: 100
+  })
   await Promise.all([producer.connect(), consumer.connect()])
   await consumer.subscribe({ topic: 'in', fromBeginning: true })
   const done = new Set<string>()
@@ -60,13 +74,18 @@ t.test('each message of a chain is in its output once, also when transactions ar
       eachMessage: async ({ topic, partition, message }) => {
         const transaction = await producer.transaction()
         await transaction.send({ topic: 'out', messages: [{ partition, value: `${String(message.value)}!` }] })
-        await transaction.sendOffsets({ consumerGroupId: 'chain', topics: [{ topic, partitions: [{ partition, offset: String(Number(message.offset) + 1) }] }] })
+        await transaction.sendOffsets({
+          consumerGroupId: 'chain',
+          topics: [{ topic, partitions: [{ partition, offset: String(Number(message.offset) + 1) }] }]
+        })
         if (++steps % 5 === 0) {
           await transaction.abort()
           // The group has no newer offset than this one.
           const [committed] = await admin.fetchOffsets({ groupId: 'chain', topics: [topic] })
           const { offset } = committed!.partitions.find(row => row.partition === partition)!
-          if (Math.max(0, Number(offset)) !== Number(message.offset)) reject(new Error(`${offset} is committed, and not ${message.offset}`))
+          if (Math.max(0, Number(offset)) !== Number(message.offset)) {
+            reject(new Error(`${offset} is committed, and not ${message.offset}`))
+          }
           return consumer.seek({ topic, partition, offset: message.offset })
         }
         await transaction.commit()
@@ -93,27 +112,41 @@ t.test('offsets of a transaction wait for its end while the broker restarts; new
   await createTopic(client, 'in')
   const whenCoordinated = async (client: RawClient): Promise<void> => {
     for (const [keyType, key] of [groupId, transactionalId].entries()) {
-      await until(async () => (await client.call(findCoordinator, 4, { keyType, coordinatorKeys: [key] })).coordinators[0]!.errorCode === NONE)
+      await until(async () =>
+        (await client.call(findCoordinator, 4, { keyType, coordinatorKeys: [key] })).coordinators[0]!.errorCode === NONE
+      )
     }
   }
   await whenCoordinated(client)
   let identity = { producerId: -1, producerEpoch: -1 }
   await until(async () => {
-    const { errorCode, ...given } = await client.call(initProducerId, 5, { transactionalId, transactionTimeoutMs: 600_000 })
+    const { errorCode, ...given } = await client.call(initProducerId, 5, {
+      transactionalId,
+      transactionTimeoutMs: 600_000
+    })
     identity = { producerId: given.producerId, producerEpoch: given.producerEpoch }
     return errorCode === NONE
   })
   const commit = async (committedOffset: number): Promise<number> => {
     const topics = [{ name: 'in', partitions: [{ index: 0, committedOffset, committedMetadata: null }] }]
-    return (await client.call(txnOffsetCommit, 5, { transactionalId, groupId, ...identity, topics })).topics[0]!.partitions[0]!.errorCode
+    return (await client.call(txnOffsetCommit, 5, { transactionalId, groupId, ...identity, topics })).topics[0]!
+      .partitions[0]!.errorCode
   }
-  const end = async (committed: boolean): Promise<void> => await until(async () => {
-    const { errorCode, producerId, producerEpoch } = await client.call(endTxn, 5, { transactionalId, committed, ...identity })
-    if (errorCode === NONE) identity = { producerId, producerEpoch }
-    return errorCode === NONE
-  })
+  const end = async (committed: boolean): Promise<void> =>
+    await until(async () => {
+      const { errorCode, producerId, producerEpoch } = await client.call(endTxn, 5, {
+        transactionalId,
+        committed,
+        ...identity
+      })
+      if (errorCode === NONE) identity = { producerId, producerEpoch }
+      return errorCode === NONE
+    })
   const fetch = async (requireStable = false): Promise<[offset: number, errorCode: number]> => {
-    const { errorCode, topics } = (await client.call(offsetFetch, 8, { requireStable, groups: [{ groupId, topics: [{ name: 'in', partitionIndexes: [0] }] }] })).groups[0]!
+    const { errorCode, topics } = (await client.call(offsetFetch, 8, {
+      requireStable,
+      groups: [{ groupId, topics: [{ name: 'in', partitionIndexes: [0] }] }]
+    })).groups[0]!
     const row = topics[0]!.partitions[0]!
     return [row.committedOffset, errorCode === NONE ? row.errorCode : errorCode]
   }

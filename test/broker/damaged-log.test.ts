@@ -25,7 +25,17 @@ const quiet = { info: () => {}, warn: () => {}, error: () => {} }
 
 function logsOn (disk: FaultyDisk): ReactorLogs {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 }
-  const options = { dataDir: '/d', disk, clock, bootId: 'b', scans: { scan: undefined }, metrics: { observe: () => {} }, turn: () => 0, writeCacheBytes: 1 << 20, logger: quiet }
+  const options = {
+    dataDir: '/d',
+    disk,
+    clock,
+    bootId: 'b',
+    scans: { scan: undefined },
+    metrics: { observe: () => {} },
+    turn: () => 0,
+    writeCacheBytes: 1 << 20,
+    logger: quiet
+  }
   return new ReactorLogs(options as unknown as ReactorLogsOptions)
 }
 
@@ -34,7 +44,13 @@ async function damagedLog (voters: readonly MemberId[]): Promise<{ disk: FaultyD
   const disk = new FaultyDisk({ chance: seededChance(1) })
   const logs = logsOn(disk)
   const directory = logs.directory('a', 0)
-  const host = await LogHost.open({ directory, disk, bootId: 'b', config: { flush: 'always' }, replay: new ReplicaState(votersOnly(voters), new PartitionState()).replay() })
+  const host = await LogHost.open({
+    directory,
+    disk,
+    bootId: 'b',
+    config: { flush: 'always' },
+    replay: new ReplicaState(votersOnly(voters), new PartitionState()).replay()
+  })
   host.append(batchOf(3, 100))
   await host.flush()
   await host.log.close()
@@ -45,7 +61,13 @@ async function damagedLog (voters: readonly MemberId[]): Promise<{ disk: FaultyD
 }
 
 /** Makes the partition. @returns what was said of it; 'made': it got as far as a replica */
-async function made (t: Test, disk: FaultyDisk, logs: ReactorLogs, spec: Partial<PartitionSpec>, fresh = true): Promise<string[]> {
+async function made (
+  t: Test,
+  disk: FaultyDisk,
+  logs: ReactorLogs,
+  spec: Partial<PartitionSpec>,
+  fresh = true
+): Promise<string[]> {
   const told: string[] = []
   const factory = new PartitionFactory({
     context: { init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true } },
@@ -55,29 +77,45 @@ async function made (t: Test, disk: FaultyDisk, logs: ReactorLogs, spec: Partial
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },
     replicas: {
       state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner),
-      make: () => { throw new Error('made') }
+      make: () => {
+        throw new Error('made')
+      }
     }
   } as unknown as PartitionFactoryOptions)
-  await factory.make({ topicId: 'a', topic: 'a', partition: 0, config: {}, mayBegin: true, ...spec } as PartitionSpec, fresh).catch((error: Error) => told.push(error.message))
+  await factory.make(
+    { topicId: 'a', topic: 'a', partition: 0, config: {}, mayBegin: true, ...spec } as PartitionSpec,
+    fresh
+  ).catch((error: Error) => told.push(error.message))
   t.comment((await disk.list('/d/topics')).join(' '))
   return told
 }
 
 t.test('the only voter of a group that is to get others keeps its log, whatever is meant', async t => {
   const { disk, logs } = await damagedLog(members(1))
-  t.same(await made(t, disk, logs, { initial: members(1), voters: members(1, 2) }), ['partition quarantined: its log is damaged'])
+  t.same(await made(t, disk, logs, { initial: members(1), voters: members(1, 2) }), [
+    'partition quarantined: its log is damaged'
+  ])
   t.same(await disk.list('/d/topics'), ['a-0'])
 })
 
 t.test('where others vote the log is given up, and kept until the new one is whole', async t => {
   const { disk, logs } = await damagedLog(members(1, 2, 3))
-  t.same(await made(t, disk, logs, { initial: members(1, 2, 3), voters: members(1) }), ['log is damaged; fetching it again from the other replicas', 'made'])
+  t.same(await made(t, disk, logs, { initial: members(1, 2, 3), voters: members(1) }), [
+    'log is damaged; fetching it again from the other replicas',
+    'made'
+  ])
   t.same((await disk.list('/d/topics')).toSorted(), ['a-0', 'a-0.damaged', 'a-0.lost'])
   const kept = await disk.list('/d/topics/a-0.damaged')
   await logs.giveUp('a', 0)
-  t.same(await disk.list('/d/topics/a-0.damaged'), kept, 'of two that were given up the first: the second came from others')
+  t.same(
+    await disk.list('/d/topics/a-0.damaged'),
+    kept,
+    'of two that were given up the first: the second came from others'
+  )
   const notes = logs.notes('a', 0)
-  const over = await new Promise(resolve => { notes.over.run(resolve) })
+  const over = await new Promise(resolve => {
+    notes.over.run(resolve)
+  })
   t.same(over, { kind: 'amnesia-over', noted: true })
   t.same(await disk.list('/d/topics'), [])
 })
@@ -92,9 +130,17 @@ t.test('a log of groups without the snapshot that it begins with is damaged', as
     const directory = logs.directory('a', 0)
     const entries = new LogEntries(new GroupTable())
     const state = new ReplicaState(votersOnly(voters), entries)
-    const host = await LogHost.open({ directory, disk, bootId: 'b', config: { flush: 'always', segmentBytesMax: 100 }, replay: state.replay() })
+    const host = await LogHost.open({
+      directory,
+      disk,
+      bootId: 'b',
+      config: { flush: 'always', segmentBytesMax: 100 },
+      replay: state.replay()
+    })
     for (let at = 1; at <= 3; at++) {
-      const batch = buildBatch({ records: [{ value: encode({ kind: 'offsets', id: 'g', at, topics: [] } satisfies GroupEntry) }] })
+      const batch = buildBatch({
+        records: [{ value: encode({ kind: 'offsets', id: 'g', at, topics: [] } satisfies GroupEntry) }]
+      })
       host.append(batch)
       await host.flush()
     }
@@ -109,7 +155,9 @@ t.test('a log of groups without the snapshot that it begins with is damaged', as
     await host.log.close()
     const spec = { initial: voters, voters, config: internalConfig(groupsTopic) }
     t.same(await made(t, disk, logs, spec), ['made'])
-    for (const name of await disk.list(directory)) if (name.endsWith('.snapshot')) await disk.remove(`${directory}/${name}`)
+    for (const name of await disk.list(directory)) {
+      if (name.endsWith('.snapshot')) await disk.remove(`${directory}/${name}`)
+    }
     t.same(await made(t, disk, logs, spec), told)
     t.equal(await logs.notes('a', 0).read(), voters.length > 1 ? 'surely' : undefined)
   }
@@ -134,7 +182,11 @@ t.test('a log that is gone is lost if its group has voted here, unless nobody el
     const store = await HardStateStore.open(disk, '/d/meta')
     // A new topic had the file read before.
     if (!fresh) await logs.isLost('b', 0, true)
-    if (voted) await new Promise(resolve => { store.save('a-0', { term: 1 as Term, vote: 1 }, resolve) })
+    if (voted) {
+      await new Promise(resolve => {
+        store.save('a-0', { term: 1 as Term, vote: 1 }, resolve)
+      })
+    }
     const told = await made(t, disk, logs, { initial, voters }, fresh)
     t.same([told.length, told.at(-1), await logs.notes('a', 0).read()], [loss === undefined ? 1 : 2, 'made', loss])
     // By now there is a log, and the next start says nothing new.
@@ -170,7 +222,9 @@ t.test('a log that is gone is surely lost, also where it was only doubted before
   const disk = new FaultyDisk({ chance: seededChance(1) })
   const logs = logsOn(disk)
   const store = await HardStateStore.open(disk, '/d/meta')
-  await new Promise(resolve => { store.save('a-0', { term: 1 as Term, vote: 1 }, resolve) })
+  await new Promise(resolve => {
+    store.save('a-0', { term: 1 as Term, vote: 1 }, resolve)
+  })
   await logs.notes('a', 0).write('maybe')
   await made(t, disk, logs, { initial: members(1, 2, 3), voters: members(1, 2, 3) })
   t.equal(await logs.notes('a', 0).read(), 'surely')

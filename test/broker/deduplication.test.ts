@@ -13,8 +13,10 @@ import { append, createTopic, messagesOf, whenLed } from './requests.ts'
 t.setTimeout(300_000)
 
 const byId = { 'ringmq.dedup': 'id' }
-const withId = (id: string, more: Readonly<Record<string, string>> = {}): RecordInput =>
-  ({ value: id, headers: Object.entries({ 'ringmq-id': id, ...more }).map(([key, value]) => ({ key, value })) })
+const withId = (id: string, more: Readonly<Record<string, string>> = {}): RecordInput => ({
+  value: id,
+  headers: Object.entries({ 'ringmq-id': id, ...more }).map(([key, value]) => ({ key, value }))
+})
 const sample = (id: string): Sample => ({ key: null, value: id, headers: [['ringmq-id', id]] })
 
 for (const client of [kafkaJs, platformatic]) {
@@ -24,7 +26,9 @@ for (const client of [kafkaJs, platformatic]) {
       const raw = await openClient(t, broker)
       await createTopic(raw, 'orders', 1, byId)
       const place = { broker: broker.address, topic: 'orders' }
-      for (const ids of ['abc', 'abc', 'dab', 'bec', 'a', 'cab', 'fgh', 'abcdefgh']) await client.produce(place, [...ids].map(sample), { idempotent })
+      for (const ids of ['abc', 'abc', 'dab', 'bec', 'a', 'cab', 'fgh', 'abcdefgh']) {
+        await client.produce(place, [...ids].map(sample), { idempotent })
+      }
       await client.produce(place, [sample('a'), sample('i')], { codec: 'gzip', idempotent })
       t.same((await client.consume(place, 9)).map(({ value }) => value), [...'abcdefghi'])
       t.same((await messagesOf(raw, 'orders')).map(([, value]) => value), [...'abcdefghi'])
@@ -38,7 +42,12 @@ t.test('what was delayed is delivered, whether it is there already or not', asyn
   await createTopic(client, 'orders', 1, { ...byId, 'ringmq.delay': 'true' })
   const timestamp = broker.clock.now
   const later = { 'ringmq-delay-ms': '1000' }
-  for (const records of [[withId('a')], [withId('a', later)], [withId('a', later), withId('b')], [withId('a'), withId('b')]]) {
+  for (const records of [
+    [withId('a')],
+    [withId('a', later)],
+    [withId('a', later), withId('b')],
+    [withId('a'), withId('b')]
+  ]) {
     t.equal((await append(client, 'orders', 0, buildBatch({ records, timestamp }))).errorCode, 0)
   }
   t.same((await messagesOf(client, 'orders')).map(([, value]) => value), ['a', 'b'])
@@ -58,9 +67,13 @@ t.test('a restart remembers, other topics do not, and wrong settings are refused
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'orders', 1, { 'ringmq.dedup': 'content', 'ringmq.dedup.max': '2' })
   await createTopic(client, 'others')
-  await t.rejects(createTopic(client, 'wrong', 1, { 'ringmq.dedup': 'key' }), { message: new RegExp(String(ErrorCode.INVALID_CONFIG)) })
+  await t.rejects(createTopic(client, 'wrong', 1, { 'ringmq.dedup': 'key' }), {
+    message: new RegExp(String(ErrorCode.INVALID_CONFIG))
+  })
   const send = async (topic: string, value: string): Promise<number> =>
-    Number((await append(client, topic, 0, buildBatch({ records: [{ key: 'k', value }], timestamp: Date.now() }))).baseOffset)
+    Number(
+      (await append(client, topic, 0, buildBatch({ records: [{ key: 'k', value }], timestamp: Date.now() }))).baseOffset
+    )
   const first = await send('orders', 'a')
   t.equal(await send('orders', 'a'), first)
   t.not(await send('others', 'a'), await send('others', 'a'))
@@ -77,14 +90,22 @@ t.test('a restart remembers, other topics do not, and wrong settings are refused
 })
 
 t.test("the broker's settings are for the new topics of clients, unless these say otherwise", async t => {
-  const broker = await openBroker(t, { clock: 'manual', deduplicationEnabled: true, deduplicationTtlMs: '1m', deduplicationMaxSize: 2 })
+  const broker = await openBroker(t, {
+    clock: 'manual',
+    deduplicationEnabled: true,
+    deduplicationTtlMs: '1m',
+    deduplicationMaxSize: 2
+  })
   const client = await openClient(t, broker)
   await createTopic(client, 'orders')
   await createTopic(client, 'retries', 1, { 'ringmq.dedup': 'off' })
   const send = async (topic: string, values: string): Promise<void> => {
-    for (const value of values) await append(client, topic, 0, buildBatch({ records: [{ value }], timestamp: broker.clock.now }))
+    for (const value of values) {
+      await append(client, topic, 0, buildBatch({ records: [{ value }], timestamp: broker.clock.now }))
+    }
   }
-  const stored = async (topic: string): Promise<string> => (await messagesOf(client, topic)).map(([, value]) => value).join('')
+  const stored = async (topic: string): Promise<string> =>
+    (await messagesOf(client, topic)).map(([, value]) => value).join('')
   await send('orders', 'aabbcacc')
   t.equal(await stored('orders'), 'abca', 'two are remembered')
   await broker.clock.advance('2m')

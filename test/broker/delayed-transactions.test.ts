@@ -10,7 +10,12 @@ import { createTopic, messagesOf } from './requests.ts'
 
 t.setTimeout(300_000)
 
-const clientOf = ({ address }: Broker): Kafka => new kafkajs.Kafka({ brokers: [address], logLevel: kafkajs.logLevel.NOTHING, retry: { initialRetryTime: 50, retries: 20 } })
+const clientOf = ({ address }: Broker): Kafka =>
+  new kafkajs.Kafka({
+    brokers: [address],
+    logLevel: kafkajs.logLevel.NOTHING,
+    retry: { initialRetryTime: 50, retries: 20 }
+  })
 
 t.test('a transaction that commits has its delayed messages delivered, one that aborts none', async t => {
   const dataDir = await temporaryFolder(t)
@@ -20,13 +25,24 @@ t.test('a transaction that commits has its delayed messages delivered, one that 
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true' })
   const kafka = clientOf(broker)
-  const producers = ['a', 'b'].map(transactionalId => kafka.producer({ transactionalId, maxInFlightRequests: 1, idempotent: true }))
+  const producers = ['a', 'b'].map(transactionalId =>
+    kafka.producer({ transactionalId, maxInFlightRequests: 1, idempotent: true })
+  )
   const transactions: Transaction[] = []
   for (const [i, producer] of producers.entries()) {
     await producer.connect()
     const transaction = await producer.transaction()
-    await transaction.send({ topic: 'orders', messages: [{ value: `${i} now` }, { value: `${i} later`, headers: { 'ringmq-delay-ms': '1', 'ringmq-delay-id': `order-${i}` } }] })
-    await transaction.send({ topic: 'orders', messages: [{ value: `${i} soon`, headers: { 'ringmq-delay-ms': '50' } }] })
+    await transaction.send({
+      topic: 'orders',
+      messages: [
+        { value: `${i} now` },
+        { value: `${i} later`, headers: { 'ringmq-delay-ms': '1', 'ringmq-delay-id': `order-${i}` } }
+      ]
+    })
+    await transaction.send({
+      topic: 'orders',
+      messages: [{ value: `${i} soon`, headers: { 'ringmq-delay-ms': '50' } }]
+    })
     transactions.push(transaction)
   }
   const values = async (): Promise<string[]> => (await messagesOf(client, 'orders')).map(([, value]) => value)
@@ -41,7 +57,10 @@ t.test('a transaction that commits has its delayed messages delivered, one that 
   await until(async () => (await values()).length === 4)
   t.same(await values(), ['0 now', '1 now', '1 later', '1 soon'])
   const again = await producers[0]!.transaction()
-  await again.send({ topic: 'orders', messages: [{ value: '0 later', headers: { 'ringmq-delay-ms': '1', 'ringmq-delay-id': 'order-0' } }] })
+  await again.send({
+    topic: 'orders',
+    messages: [{ value: '0 later', headers: { 'ringmq-delay-ms': '1', 'ringmq-delay-id': 'order-0' } }]
+  })
   await again.commit()
   await until(async () => (await values()).includes('0 later'))
   t.equal((await values()).length, 5)

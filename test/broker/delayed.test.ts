@@ -13,14 +13,26 @@ import { append, createTopic, messagesOf, offsetAt, whenLed } from './requests.t
 t.setTimeout(600_000)
 
 const later = (value: string, delayMs: number, id?: string): RecordInput => ({
-  value, headers: [{ key: 'ringmq-delay-ms', value: String(delayMs) }, ...id === undefined ? [] : [{ key: 'ringmq-delay-id', value: id }]]
+  value,
+  headers: [
+    { key: 'ringmq-delay-ms', value: String(delayMs) },
+    ...id === undefined ? [] : [{ key: 'ringmq-delay-id', value: id }]
+  ]
 })
 
 t.test('messages come when they are due, in that order', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
   const client = await openClient(t, broker)
   await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true' })
-  t.match(await append(client, 'orders', 0, buildBatch({ records: [{ value: 'now' }, later('third', 300), { value: 'too' }, later('first', 100)] })), { errorCode: 0 })
+  t.match(
+    await append(
+      client,
+      'orders',
+      0,
+      buildBatch({ records: [{ value: 'now' }, later('third', 300), { value: 'too' }, later('first', 100)] })
+    ),
+    { errorCode: 0 }
+  )
   t.match(await append(client, 'orders', 0, buildBatch({ records: [later('second', 200)] })), { errorCode: 0 })
   const values = async (): Promise<string[]> => (await messagesOf(client, 'orders')).map(([, value]) => value)
   await broker.clock.advance(99)
@@ -46,7 +58,12 @@ t.test('what is pending outlives a restart, and is delivered once', async t => {
   let broker = await startBroker({ dataDir, port: 0, loggingLevel: 'fatal' })
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'orders', 1, delays)
-  await append(client, 'orders', 0, buildBatch({ records: [later('early', 1), later('late', 3000), { value: 'now' }, later('never', 3_600_000)] }))
+  await append(
+    client,
+    'orders',
+    0,
+    buildBatch({ records: [later('early', 1), later('late', 3000), { value: 'now' }, later('never', 3_600_000)] })
+  )
   await until(async () => (await messagesOf(client, 'orders')).length === 2)
   client.close()
   await broker.close()
@@ -61,7 +78,8 @@ t.test('what is pending outlives a restart, and is delivered once', async t => {
 t.test('a repeated batch is stored once, and the next one is taken', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true' })
-  const batch = (baseSequence: number, records: RecordInput[]): Uint8Array => buildBatch({ records, producerId: 0, producerEpoch: 0, baseSequence, timestamp: Date.now() })
+  const batch = (baseSequence: number, records: RecordInput[]): Uint8Array =>
+    buildBatch({ records, producerId: 0, producerEpoch: 0, baseSequence, timestamp: Date.now() })
   const pure = await append(client, 'orders', 0, batch(0, [later('a', 50), later('b', 50)]))
   t.match(pure, { errorCode: 0 })
   t.same(await append(client, 'orders', 0, batch(0, [later('a', 50), later('b', 50)])), pure)
@@ -76,8 +94,13 @@ t.test('a repeated batch is stored once, and the next one is taken', async t => 
 t.test('a batch with a wrong header is refused, and nothing of it is stored', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
   const client = await openClient(t, broker)
-  await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true', 'ringmq.delay.max': '1000', 'ringmq.pending.max': '2' })
-  const refused = async (...records: RecordInput[]): Promise<number> => (await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x' }, ...records] }))).errorCode
+  await createTopic(client, 'orders', 1, {
+    'ringmq.delay': 'true',
+    'ringmq.delay.max': '1000',
+    'ringmq.pending.max': '2'
+  })
+  const refused = async (...records: RecordInput[]): Promise<number> =>
+    (await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x' }, ...records] }))).errorCode
   t.equal(await refused(later('a', -5)), ErrorCode.INVALID_RECORD)
   t.equal(await refused(later('a', 1001)), ErrorCode.INVALID_RECORD)
   t.equal(await refused(later('a', 1), later('a', 1), later('a', 1)), ErrorCode.POLICY_VIOLATION)
@@ -93,7 +116,10 @@ t.test('a batch with a wrong header is refused, and nothing of it is stored', as
 t.test('a topic without delays stores such headers as any other', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders')
-  t.match(await append(client, 'orders', 0, buildBatch({ records: [later('a', 3_600_000)] })), { errorCode: 0, baseOffset: 0 })
+  t.match(await append(client, 'orders', 0, buildBatch({ records: [later('a', 3_600_000)] })), {
+    errorCode: 0,
+    baseOffset: 0
+  })
   t.same(await messagesOf(client, 'orders'), [[0, 'a']])
 })
 
@@ -115,9 +141,20 @@ t.test('retention takes what readers have, and not the bodies of what is pending
   const broker = await openBroker(t, { clock: 'manual' })
   const client = await openClient(t, broker)
   const earliest = async (): Promise<number> => (await offsetAt(client, 'orders', -2)).offset
-  await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true', 'retention.ms': '3600000', 'segment.bytes': '65536' })
-  await append(client, 'orders', 0, buildBatch({ records: [later('in ten days', 10 * 24 * 3_600_000), { value: 'gone soon' }] }))
-  for (let i = 0; i < 20; i++) await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x'.repeat(10_000) }] }))
+  await createTopic(client, 'orders', 1, {
+    'ringmq.delay': 'true',
+    'retention.ms': '3600000',
+    'segment.bytes': '65536'
+  })
+  await append(
+    client,
+    'orders',
+    0,
+    buildBatch({ records: [later('in ten days', 10 * 24 * 3_600_000), { value: 'gone soon' }] })
+  )
+  for (let i = 0; i < 20; i++) {
+    await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x'.repeat(10_000) }] }))
+  }
   await broker.clock.advance('1d')
   t.ok(await earliest() > 15, 'records are gone')
   await broker.clock.advance('9d')
@@ -127,10 +164,17 @@ t.test('retention takes what readers have, and not the bodies of what is pending
 t.test('a few pending messages do not keep many files: they are carried to the end of the log', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
   const client = await openClient(t, broker)
-  await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true', 'retention.ms': '3600000', 'segment.bytes': '65536' })
+  await createTopic(client, 'orders', 1, {
+    'ringmq.delay': 'true',
+    'retention.ms': '3600000',
+    'segment.bytes': '65536'
+  })
   await append(client, 'orders', 0, buildBatch({ records: [later('in ten days', 10 * 24 * 3_600_000, 'own')] }))
-  for (let i = 0; i < 100; i++) await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x'.repeat(10_000) }] }))
-  const bytes = async (): Promise<number> => (await client.call(describeLogDirs, 4, { topics: null })).results[0]!.topics[0]!.partitions[0]!.partitionSize
+  for (let i = 0; i < 100; i++) {
+    await append(client, 'orders', 0, buildBatch({ records: [{ value: 'x'.repeat(10_000) }] }))
+  }
+  const bytes = async (): Promise<number> =>
+    (await client.call(describeLogDirs, 4, { topics: null })).results[0]!.topics[0]!.partitions[0]!.partitionSize
   t.ok(await bytes() > 1_000_000)
   // Its files go once the carried message is on disk, and that was looked at.
   for (let day = 1; day < 10; day++) await broker.clock.advance('1d')
@@ -162,7 +206,9 @@ t.test('a message cannot get a later time than its topic allows', async t => {
   const { baseOffset: offset } = await append(client, 'orders', 0, buildBatch({ records: [later('a', 1000)] }))
   const reschedule = async (delayMs: number): Promise<object> => {
     const dueMs = broker.clock.now + delayMs
-    return (await client.call(delayedReschedule, 0, { topics: [{ name: 'orders', partitions: [{ index: 0, messages: [{ offset, dueMs }] }] }] })).topics[0]!.partitions[0]!.messages[0]!
+    return (await client.call(delayedReschedule, 0, {
+      topics: [{ name: 'orders', partitions: [{ index: 0, messages: [{ offset, dueMs }] }] }]
+    })).topics[0]!.partitions[0]!.messages[0]!
   }
   t.match(await reschedule(10_001), { errorCode: ErrorCode.POLICY_VIOLATION, dueMs: broker.clock.now + 1000 })
   t.match(await reschedule(10_000), { errorCode: ErrorCode.NONE, dueMs: broker.clock.now + 10_000 })

@@ -23,7 +23,9 @@ function adminOf (t: Test, broker: Broker): GroupAdmin {
 /** The samples of one metric, without its name. */
 async function samples (broker: Broker, name: string): Promise<string[]> {
   const text = await (await fetch(`http://${broker.address}/metrics`)).text()
-  return text.split('\n').filter(line => line.startsWith(`${name}{`) || line.startsWith(`${name} `)).map(line => line.slice(name.length))
+  return text.split('\n').filter(line => line.startsWith(`${name}{`) || line.startsWith(`${name} `)).map(line =>
+    line.slice(name.length)
+  )
 }
 
 t.test('what is left to read, in topics that there are and that members read', async t => {
@@ -33,7 +35,8 @@ t.test('what is left to read, in topics that there are and that members read', a
     await createTopic(client, topic, 2)
     await append(client, topic, 0, batchOf(['a', 'b', 'c', 'd', 'e']))
   }
-  const commit = async (group: string, topic: string, partition: number, offset: number): Promise<void> => await admin.commit(group, [{ topic, partition, offset }])
+  const commit = async (group: string, topic: string, partition: number, offset: number): Promise<void> =>
+    await admin.commit(group, [{ topic, partition, offset }])
   await commit('billing', 'orders', 0, 1)
   await commit('billing', 'orders', 1, 9)
   for (const topic of ['orders', 'left', 'gone']) await commit('shipping', topic, 0, 4)
@@ -46,15 +49,32 @@ t.test('what is left to read, in topics that there are and that members read', a
     '{consumergroup="shipping",topic="left",partition="0"} 1',
     '{consumergroup="shipping",topic="orders",partition="0"} 1'
   ])
-  t.same((await samples(broker, 'ringmq_consumergroup_lag_sum')).sort(), ['{consumergroup="billing"} 4', '{consumergroup="shipping"} 2'])
+  t.same((await samples(broker, 'ringmq_consumergroup_lag_sum')).sort(), [
+    '{consumergroup="billing"} 4',
+    '{consumergroup="shipping"} 2'
+  ])
   t.same(await samples(broker, 'ringmq_consumergroups_omitted'), [' 0'])
 
-  await client.call(deleteRecords, 2, { topics: [{ name: 'orders', partitions: [{ index: 0, offset: 3 }] }], timeoutMs: 30_000 })
+  await client.call(deleteRecords, 2, {
+    topics: [{ name: 'orders', partitions: [{ index: 0, offset: 3 }] }],
+    timeoutMs: 30_000
+  })
   const metadata = Buffer.from('\0\x03\0\0\0\x01\0\x06orders\xff\xff\xff\xff', 'latin1')
-  const member = { groupId: 'shipping', sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000, protocolType: 'consumer', protocols: [{ name: 'range', metadata }] }
+  const member = {
+    groupId: 'shipping',
+    sessionTimeoutMs: 60_000,
+    rebalanceTimeoutMs: 60_000,
+    protocolType: 'consumer',
+    protocols: [{ name: 'range', metadata }]
+  }
   const { memberId } = await client.call(joinGroup, 6, { ...member, memberId: '' })
   const { generationId } = await client.call(joinGroup, 6, { ...member, memberId })
-  await client.call(syncGroup, 3, { groupId: 'shipping', generationId, memberId, assignments: [{ memberId, assignment: new Uint8Array(5) }] })
+  await client.call(syncGroup, 3, {
+    groupId: 'shipping',
+    generationId,
+    memberId,
+    assignments: [{ memberId, assignment: new Uint8Array(5) }]
+  })
   t.same(await lag(), [
     '{consumergroup="billing",topic="orders",partition="0"} 2',
     '{consumergroup="billing",topic="orders",partition="1"} 0',
@@ -68,9 +88,17 @@ t.test('a negative offset, with which kafkajs resets a group, counts as none', a
   await createTopic(client, 'orders', 3)
   await admin.commit('billing', [-2, -1, 0].map((offset, partition) => ({ topic: 'orders', partition, offset })))
   await admin.commit('reset', [{ topic: 'orders', partition: 0, offset: -2 }])
-  t.same(await samples(broker, 'ringmq_consumergroup_current_offset'), ['{consumergroup="billing",topic="orders",partition="2"} 0'])
-  t.same(await samples(broker, 'ringmq_consumergroup_lag'), ['{consumergroup="billing",topic="orders",partition="2"} 0'])
-  t.same(await samples(broker, 'ringmq_consumergroup_lag_sum'), ['{consumergroup="billing"} 0'], 'a group without offsets does not look as if it had caught up')
+  t.same(await samples(broker, 'ringmq_consumergroup_current_offset'), [
+    '{consumergroup="billing",topic="orders",partition="2"} 0'
+  ])
+  t.same(await samples(broker, 'ringmq_consumergroup_lag'), [
+    '{consumergroup="billing",topic="orders",partition="2"} 0'
+  ])
+  t.same(
+    await samples(broker, 'ringmq_consumergroup_lag_sum'),
+    ['{consumergroup="billing"} 0'],
+    'a group without offsets does not look as if it had caught up'
+  )
 })
 
 t.test('a group that reads all topics has a sum, though there is nothing to read in internal ones', async t => {
@@ -78,7 +106,9 @@ t.test('a group that reads all topics has a sum, though there is nothing to read
   const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
   await createTopic(client, 'orders')
   await admin.commit('billing', ['orders', groupsTopic.name].map(topic => ({ topic, partition: 0, offset: 0 })))
-  t.same(await samples(broker, 'ringmq_consumergroup_current_offset'), ['{consumergroup="billing",topic="orders",partition="0"} 0'])
+  t.same(await samples(broker, 'ringmq_consumergroup_current_offset'), [
+    '{consumergroup="billing",topic="orders",partition="0"} 0'
+  ])
   t.same(await samples(broker, 'ringmq_consumergroup_lag_sum'), ['{consumergroup="billing"} 0'])
 })
 
@@ -86,7 +116,9 @@ t.test('groups beyond the limit are left out and counted', async t => {
   const broker = await openBroker(t, { metricsGroupPartitions: 3 })
   const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
   await createTopic(client, 'orders', 2)
-  for (const group of ['a', 'b', 'c']) await admin.commit(group, [0, 1].map(partition => ({ topic: 'orders', partition, offset: 0 })))
+  for (const group of ['a', 'b', 'c']) {
+    await admin.commit(group, [0, 1].map(partition => ({ topic: 'orders', partition, offset: 0 })))
+  }
   t.equal((await samples(broker, 'ringmq_consumergroup_lag')).length, 2)
   t.same(await samples(broker, 'ringmq_consumergroups_omitted'), [' 2'])
 })
@@ -100,22 +132,36 @@ t.test('three brokers: each group is on the page of its coordinator, wherever it
   // Only its leader takes a batch.
   for (const broker of all) {
     const each = await openClient(t, broker)
-    for (const topic of topics) for (const partition of [0, 1, 2]) await append(each, topic, partition, batchOf(['a', 'b']))
+    for (const topic of topics) {
+      for (const partition of [0, 1, 2]) await append(each, topic, partition, batchOf(['a', 'b']))
+    }
   }
   const groups = Array.from({ length: 12 }, (_, index) => `group-${index}`)
-  for (const group of groups) await admin.commit(group, topics.flatMap(topic => [0, 1, 2].map(partition => ({ topic, partition, offset: 0 }))))
-  const expected = groups.flatMap(group => topics.flatMap(topic => [0, 1, 2].map(partition => `{consumergroup="${group}",topic="${topic}",partition="${partition}"} 2`)))
+  for (const group of groups) {
+    await admin.commit(group, topics.flatMap(topic => [0, 1, 2].map(partition => ({ topic, partition, offset: 0 }))))
+  }
+  const expected = groups.flatMap(group =>
+    topics.flatMap(topic =>
+      [0, 1, 2].map(partition => `{consumergroup="${group}",topic="${topic}",partition="${partition}"} 2`)
+    )
+  )
   await until(async () => {
     const pages = await Promise.all(all.map(async broker => await samples(broker, 'ringmq_consumergroup_lag')))
-    return pages.filter(page => page.length > 0).length > 1 && pages.flat().sort().join('\n') === expected.sort().join('\n')
+    return pages.filter(page => page.length > 0).length > 1 &&
+      pages.flat().sort().join('\n') === expected.sort().join('\n')
   }, 'several coordinators show all groups, once they have stopped moving')
 
   await brokers.stop(2)
   const left = [...brokers.running.values()]
   await until(async () => {
-    const offsets = await Promise.all(left.map(async broker => await samples(broker, 'ringmq_consumergroup_current_offset')))
+    const offsets = await Promise.all(
+      left.map(async broker => await samples(broker, 'ringmq_consumergroup_current_offset'))
+    )
     const lags = await Promise.all(left.map(async broker => await samples(broker, 'ringmq_consumergroup_lag')))
     return offsets.flat().length === expected.length && lags.flat().length > 0 && lags.flat().length < expected.length
   }, 'the others have its groups; the lag in partitions that only it has is not known')
-  t.same((await Promise.all(left.map(async broker => await samples(broker, 'ringmq_consumergroup_lag_sum')))).flat(), [])
+  t.same(
+    (await Promise.all(left.map(async broker => await samples(broker, 'ringmq_consumergroup_lag_sum')))).flat(),
+    []
+  )
 })

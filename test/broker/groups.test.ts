@@ -34,21 +34,37 @@ t.test('groups, their members and offsets outlive the broker', async t => {
     const answer = await client.call(offsetCommit, 8, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics })
     t.equal(answer.topics[0]!.partitions[0]!.errorCode, 0)
   }
-  const member = { groupId: 'live', sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000, protocolType: 'consumer', protocols: [{ name: 'range', metadata: new Uint8Array(3) }] }
+  const member = {
+    groupId: 'live',
+    sessionTimeoutMs: 60_000,
+    rebalanceTimeoutMs: 60_000,
+    protocolType: 'consumer',
+    protocols: [{ name: 'range', metadata: new Uint8Array(3) }]
+  }
   const { memberId } = await client.call(joinGroup, 6, { ...member, memberId: '' })
   const { generationId, errorCode } = await client.call(joinGroup, 6, { ...member, memberId })
   t.equal(errorCode, 0)
   const group = { groupId: 'live', generationId, memberId }
-  t.equal((await client.call(syncGroup, 3, { ...group, assignments: [{ memberId, assignment: new Uint8Array(5) }] })).assignment.length, 5)
+  t.equal(
+    (await client.call(syncGroup, 3, { ...group, assignments: [{ memberId, assignment: new Uint8Array(5) }] }))
+      .assignment.length,
+    5
+  )
   await first.close()
 
   const client2 = await openClient(t, await openBroker(t, { dataDir, threads: 1 }))
-  const fetch = async (): Promise<NonNullable<ResponseOf<typeof offsetFetch>['groups']>> => (await client2.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups
+  const fetch = async (): Promise<NonNullable<ResponseOf<typeof offsetFetch>['groups']>> =>
+    (await client2.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups
   let groups = await fetch()
   // Each of the partitions that they live in begins when it can.
   while (groups.some(({ errorCode }) => errorCode === ErrorCode.NOT_COORDINATOR)) groups = await fetch()
-  t.same(groups.map(({ errorCode, topics }) => [errorCode, topics[0]?.partitions]), ids.map((_, committedOffset) =>
-    [0, [{ index: 1, committedOffset, committedLeaderEpoch: -1, metadata: 'm', errorCode: 0 }]]))
+  t.same(
+    groups.map(({ errorCode, topics }) => [errorCode, topics[0]?.partitions]),
+    ids.map((
+      _,
+      committedOffset
+    ) => [0, [{ index: 1, committedOffset, committedLeaderEpoch: -1, metadata: 'm', errorCode: 0 }]])
+  )
   let beat = await client2.call(heartbeat, 4, group)
   while (beat.errorCode === ErrorCode.NOT_COORDINATOR) beat = await client2.call(heartbeat, 4, group)
   t.equal(beat.errorCode, 0, 'a member goes on without joining again')
@@ -63,14 +79,25 @@ t.test('clients see the topic that they live in empty, and cannot write it', asy
   t.match(topics, [{ name: groupsTopic.name, isInternal: true, partitions: { length: 16 } }])
   const { name: topic } = groupsTopic
   for (const [timestamp, offset] of [[-1, 0], [-2, 0], [-3, -1], [-4, 0], [-5, -1], [0, -1]] as const) {
-    t.same(await offsetAt(client, topic, timestamp), { errorCode: 0, offset, timestamp: -1, leaderEpoch: -1 }, `offset for ${timestamp}`)
+    t.same(
+      await offsetAt(client, topic, timestamp),
+      { errorCode: 0, offset, timestamp: -1, leaderEpoch: -1 },
+      `offset for ${timestamp}`
+    )
   }
   t.match(await offsetAt(client, topic, -1, { partition: 16 }), { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
   t.match(await offsetAt(client, topic, -9), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
 
   await createTopic(client, 'orders')
   await append(client, 'orders', 0, batchOf(['x']))
-  const fetched = partitionsOf(await fetchFrom(client, [{ topic }, { topic, partition: 1, offset: 1 }, { topic, partition: 16 }, { topic: 'orders' }]))
+  const fetched = partitionsOf(
+    await fetchFrom(client, [
+      { topic },
+      { topic, partition: 1, offset: 1 },
+      { topic, partition: 16 },
+      { topic: 'orders' }
+    ])
+  )
   const empty = { highWatermark: 0, logStartOffset: 0, records: { length: 0 } }
   t.match(fetched.get(`${topic}/0`), { errorCode: 0, ...empty })
   t.match(fetched.get(`${topic}/1`), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, records: { length: 0 } })
@@ -78,10 +105,20 @@ t.test('clients see the topic that they live in empty, and cannot write it', asy
   t.equal(recordsIn(fetched.get('orders/0')!.records).length, 1)
   const waiting = fetchFrom(client, [{ topic }, { topic: 'orders', offset: 1 }], { maxWaitMs: 300_000 })
   await append(await openClient(t, broker), 'orders', 0, batchOf(['y']))
-  t.equal(recordsIn(partitionsOf(await waiting).get('orders/0')!.records).length, 1, 'a fetch that waits goes by the other topics')
-  t.match(partitionsOf(await fetchFrom(client, [{ topic }], { maxWaitMs: 10 })).get(`${topic}/0`), { errorCode: 0, ...empty }, 'or by its time')
+  t.equal(
+    recordsIn(partitionsOf(await waiting).get('orders/0')!.records).length,
+    1,
+    'a fetch that waits goes by the other topics'
+  )
+  t.match(partitionsOf(await fetchFrom(client, [{ topic }], { maxWaitMs: 10 })).get(`${topic}/0`), {
+    errorCode: 0,
+    ...empty
+  }, 'or by its time')
 
   t.match(await append(client, topic, 0, batchOf(['x'])), { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
-  const deleted = await client.call(deleteRecords, 2, { topics: [{ name: topic, partitions: [{ index: 0, offset: -1 }] }], timeoutMs: 30_000 })
+  const deleted = await client.call(deleteRecords, 2, {
+    topics: [{ name: topic, partitions: [{ index: 0, offset: -1 }] }],
+    timeoutMs: 30_000
+  })
   t.match(deleted.topics[0]!.partitions, [{ errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }])
 })

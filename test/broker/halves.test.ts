@@ -10,12 +10,17 @@ import { append, batchOf, createTopic, messagesOf, whenLed } from './requests.ts
 
 t.setTimeout(600_000)
 
-const valuesIn = async (client: RawClient): Promise<string[]> => (await messagesOf(client, 'orders')).map(([, value]) => value)
+const valuesIn = async (client: RawClient): Promise<string[]> =>
+  (await messagesOf(client, 'orders')).map(([, value]) => value)
 
 t.test('consumers get what is committed, at the offset that the commit names', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders')
-  const { errorCode, baseOffset } = await prepare(client, [half('shop/1', 'one'), half('shop/2', 'two'), half('shop/3', 'three')])
+  const { errorCode, baseOffset } = await prepare(client, [
+    half('shop/1', 'one'),
+    half('shop/2', 'two'),
+    half('shop/3', 'three')
+  ])
   t.equal(errorCode, 0)
   await append(client, 'orders', 0, batchOf(['plain']))
   t.same(await valuesIn(client), ['plain'])
@@ -50,8 +55,16 @@ t.test('a producer of the group is asked when a decision is late, and an operato
   const broker = await openBroker(t, { clock: 'manual' })
   const client = await openClient(t, broker)
   const producer = await openClient(t, broker)
-  await createTopic(client, 'orders', 1, { 'ringmq.half.timeout.ms': '10000', 'ringmq.half.check.interval.ms': '60000', 'ringmq.half.check.max': '2' })
-  const { baseOffset } = await prepare(client, [half('shop/1', 'one'), half('shop/2', 'two', { 'ringmq-check-after-ms': '3600000' }), half('bank/1', 'other')])
+  await createTopic(client, 'orders', 1, {
+    'ringmq.half.timeout.ms': '10000',
+    'ringmq.half.check.interval.ms': '60000',
+    'ringmq.half.check.max': '2'
+  })
+  const { baseOffset } = await prepare(client, [
+    half('shop/1', 'one'),
+    half('shop/2', 'two', { 'ringmq-check-after-ms': '3600000' }),
+    half('bank/1', 'other')
+  ])
   const waiting = check(producer, 'shop')
   await broker.clock.advance(9999)
   t.match(await states(client), { prepared: 3, inDoubt: 0 })
@@ -63,7 +76,11 @@ t.test('a producer of the group is asked when a decision is late, and an operato
   await broker.clock.advance(59_999)
   t.match(await states(client, { inDoubtOnly: true }), { prepared: 3, messages: [] })
   await broker.clock.advance(1)
-  t.match(await states(client, { inDoubtOnly: true }), { prepared: 2, inDoubt: 1, messages: [{ offset: baseOffset, ownId: 'shop/1', state: PendingStatus.inDoubt, attempts: 2 }] })
+  t.match(await states(client, { inDoubtOnly: true }), {
+    prepared: 2,
+    inDoubt: 1,
+    messages: [{ offset: baseOffset, ownId: 'shop/1', state: PendingStatus.inDoubt, attempts: 2 }]
+  })
   await broker.clock.advance('30d')
   t.same(await check(producer, 'shop', 0), [['shop/2', 'two', 1]], 'who is in doubt is asked about no more')
   t.same(await check(producer, 'bank', 0), [['bank/1', 'other', 1]], 'a group without producers is waited for')

@@ -20,13 +20,22 @@ import { batchOf, createTopic, whenLed } from './requests.ts'
 t.setTimeout(300_000)
 const transactionalId = 'orders'
 
-interface Identity { readonly producerId: number, readonly producerEpoch: number }
+interface Identity {
+  readonly producerId: number
+  readonly producerEpoch: number
+}
 
 async function identityOf (client: RawClient): Promise<Identity> {
-  await until(async () => (await client.call(findCoordinator, 4, { keyType: 1, coordinatorKeys: [transactionalId] })).coordinators[0]!.errorCode === ErrorCode.NONE)
+  await until(async () =>
+    (await client.call(findCoordinator, 4, { keyType: 1, coordinatorKeys: [transactionalId] })).coordinators[0]!
+      .errorCode === ErrorCode.NONE
+  )
   let identity = { producerId: -1, producerEpoch: -1 }
   await until(async () => {
-    const { errorCode, producerId, producerEpoch } = await client.call(initProducerId, 5, { transactionalId, transactionTimeoutMs: 60_000 })
+    const { errorCode, producerId, producerEpoch } = await client.call(initProducerId, 5, {
+      transactionalId,
+      transactionTimeoutMs: 60_000
+    })
     identity = { producerId, producerEpoch }
     return errorCode === ErrorCode.NONE
   })
@@ -36,21 +45,35 @@ async function identityOf (client: RawClient): Promise<Identity> {
 /** Begins a transaction in topic `a`. */
 async function write (client: RawClient, identity: Identity): Promise<number> {
   const records = batchOf(['x'], { attributes: 0x10, baseSequence: 0, ...identity })
-  const { topics } = await client.call(produce, 12, { transactionalId, acks: -1, timeoutMs: 10_000, topics: [{ name: 'a', partitions: [{ index: 0, records }] }] })
+  const { topics } = await client.call(produce, 12, {
+    transactionalId,
+    acks: -1,
+    timeoutMs: 10_000,
+    topics: [{ name: 'a', partitions: [{ index: 0, records }] }]
+  })
   return topics[0]!.partitions[0]!.errorCode
 }
 
 t.test('a transaction that nobody knows any more is aborted, and no other', async t => {
   const dataDir = await temporaryFolder(t)
-  const start = async (): ReturnType<typeof startBroker> => await startBroker({ dataDir, port: 0, loggingLevel: 'fatal' })
+  const start = async (): ReturnType<typeof startBroker> =>
+    await startBroker({ dataDir, port: 0, loggingLevel: 'fatal' })
   let broker = await start()
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'a')
   const identity = await identityOf(client)
   t.equal(await write(client, identity), ErrorCode.NONE)
 
-  const abort = async ({ committed = false, name = 'a', index = 0, producerEpoch = identity.producerEpoch } = {}): Promise<number> => {
-    const marker = { producerId: identity.producerId, producerEpoch, committed, coordinatorEpoch: 0, topics: [{ name, partitionIndexes: [index] }] }
+  const abort = async (
+    { committed = false, name = 'a', index = 0, producerEpoch = identity.producerEpoch } = {}
+  ): Promise<number> => {
+    const marker = {
+      producerId: identity.producerId,
+      producerEpoch,
+      committed,
+      coordinatorEpoch: 0,
+      topics: [{ name, partitionIndexes: [index] }]
+    }
     const { markers } = await client.call(writeTxnMarkers, 1, { markers: [marker] })
     t.match(markers, [{ producerId: identity.producerId, topics: [{ name, partitions: [{ index }] }] }])
     return markers[0]!.topics[0]!.partitions[0]!.errorCode
@@ -60,10 +83,14 @@ t.test('a transaction that nobody knows any more is aborted, and no other', asyn
   t.equal(await abort({ producerEpoch: identity.producerEpoch - 1 }), ErrorCode.INVALID_PRODUCER_EPOCH)
   t.equal(await abort({ index: 1 }), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   t.equal(await abort({ name: transactionsTopic.name }), ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-  t.match(await client.call(describeProducers, 0, { topics: [{ name: transactionsTopic.name, partitionIndexes: [0] }] }),
-    { topics: [{ partitions: [{ errorCode: ErrorCode.NONE, activeProducers: { length: 0 } }] }] }, '`find-hanging` asks about all topics')
+  t.match(
+    await client.call(describeProducers, 0, { topics: [{ name: transactionsTopic.name, partitionIndexes: [0] }] }),
+    { topics: [{ partitions: [{ errorCode: ErrorCode.NONE, activeProducers: { length: 0 } }] }] },
+    '`find-hanging` asks about all topics'
+  )
   const openFrom = async (): Promise<number> =>
-    (await client.call(describeProducers, 0, { topics: [{ name: 'a', partitionIndexes: [0] }] })).topics[0]!.partitions[0]!.activeProducers[0]!.currentTxnStartOffset
+    (await client.call(describeProducers, 0, { topics: [{ name: 'a', partitionIndexes: [0] }] })).topics[0]!
+      .partitions[0]!.activeProducers[0]!.currentTxnStartOffset
   t.ok(await openFrom() >= 0)
 
   const { topics: [coordinators] } = await client.call(metadata, 12, { topics: [{ name: transactionsTopic.name }] })
@@ -93,8 +120,12 @@ t.test('a producer whose transaction an operator has aborted is told so on its o
   t.equal(await write(client, identity), ErrorCode.NONE)
 
   const operator = await RawClient.connect(broker.address)
-  t.match(await operator.call(initProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000, ...identity }), { errorCode: ErrorCode.NONE })
-  t.match(await client.call(endTxn, 3, { transactionalId, ...identity, committed: true }), { errorCode: ErrorCode.PRODUCER_FENCED })
+  t.match(await operator.call(initProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000, ...identity }), {
+    errorCode: ErrorCode.NONE
+  })
+  t.match(await client.call(endTxn, 3, { transactionalId, ...identity, committed: true }), {
+    errorCode: ErrorCode.PRODUCER_FENCED
+  })
   operator.close()
   client.close()
 })

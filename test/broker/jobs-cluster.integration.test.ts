@@ -19,8 +19,10 @@ t.test('jobs are put, reserved and deleted through any broker', async t => {
   const ports = [0, 1, 2].map(index => brokers.running.get(index)!.jobsPort)
   for (const [i, port] of ports.entries()) {
     const id = i + 1
-    t.equal(await play(port, `a put 0 0 60 5~job-${id}\na reserve\na delete ${id}`),
-      `a put 0 0 60 5~job-${id}\n  "INSERTED ${id}\\r\\n"\na reserve\n  "RESERVED ${id} 5\\r\\njob-${id}\\r\\n"\na delete ${id}\n  "DELETED\\r\\n"\na ends\n  "(end)"\n`)
+    t.equal(
+      await play(port, `a put 0 0 60 5~job-${id}\na reserve\na delete ${id}`),
+      `a put 0 0 60 5~job-${id}\n  "INSERTED ${id}\\r\\n"\na reserve\n  "RESERVED ${id} 5\\r\\njob-${id}\\r\\n"\na delete ${id}\n  "DELETED\\r\\n"\na ends\n  "(end)"\n`
+    )
   }
   for (const [i, port] of ports.entries()) {
     const worker = await waitFor(`tube-${i}`, port)

@@ -15,10 +15,24 @@ import { MemoryLeader } from '../net/beanstalk/memory-leader.ts'
 import { play } from '../net/beanstalk/play.ts'
 import { scripts } from '../net/beanstalk/scripts.ts'
 import { readTranscript } from '../net/beanstalk/transcripts.ts'
-import { brokerImage, clusterImage, NetworkKit, ownNode, partitionId, partitionImage, type AnyMessage, type React } from '../net/kafka/network-kit.ts'
+import {
+  brokerImage,
+  clusterImage,
+  NetworkKit,
+  ownNode,
+  partitionId,
+  partitionImage,
+  type AnyMessage,
+  type React
+} from '../net/kafka/network-kit.ts'
 import { until } from '../until.ts'
 
-const jobsImage = (leader: number = ownNode): TopicImage => ({ name: jobsTopic.name, id: 'f'.repeat(32) as TopicId, config: {}, partitions: [partitionImage({ actor: leader === ownNode ? partitionId : 0, leader })] })
+const jobsImage = (leader: number = ownNode): TopicImage => ({
+  name: jobsTopic.name,
+  id: 'f'.repeat(32) as TopicId,
+  config: {},
+  partitions: [partitionImage({ actor: leader === ownNode ? partitionId : 0, leader })]
+})
 
 /** Answers as a leader does, unless `refuses` says that it is none. */
 function leading (refuses: (message: AnyMessage) => boolean = () => false): React {
@@ -26,8 +40,14 @@ function leading (refuses: (message: AnyMessage) => boolean = () => false): Reac
   return (message, out) => {
     const { replyTo, correlation } = message
     if (replyTo === undefined) leader.tell(message as never)
-    else if (refuses(message)) out.tell(replyTo, { kind: 'job-done', correlation, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, isDone: false } as Message)
-    else leader.ask(message as unknown as JobRequest, reply => out.tell(replyTo, { ...reply, correlation } as Message))
+    else if (refuses(message)) {
+      out.tell(
+        replyTo,
+        { kind: 'job-done', correlation, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, isDone: false } as Message
+      )
+    } else {
+      leader.ask(message as unknown as JobRequest, reply => out.tell(replyTo, { ...reply, correlation } as Message))
+    }
   }
 }
 
@@ -36,11 +56,30 @@ async function open (t: Test, options: Parameters<typeof NetworkKit.open>[1]): P
 }
 
 async function listen (t: Test, kit: NetworkKit): Promise<number> {
-  const server = new JobsServer({
-    connectionsMax: 10, jobBytesMax: 65535, memoryBytes: 1 << 20, process: { id: '', host: { name: '', os: '', platform: '' } }, uptimeSeconds: () => 0, wallMs: () => 0, total: (metric, index) => kit.metrics.at(metric, index)
-  }, { port: new JobsLeader(kit.network, partitionId, seededChance(1), silentLogger), metrics: kit.metrics, logger: silentLogger })
+  const server = new JobsServer(
+    {
+      connectionsMax: 10,
+      jobBytesMax: 65535,
+      memoryBytes: 1 << 20,
+      process: { id: '', host: { name: '', os: '', platform: '' } },
+      uptimeSeconds: () => 0,
+      wallMs: () => 0,
+      total: (metric, index) => kit.metrics.at(metric, index)
+    },
+    {
+      port: new JobsLeader(kit.network, partitionId, seededChance(1), silentLogger),
+      metrics: kit.metrics,
+      logger: silentLogger
+    }
+  )
   kit.network.otherClients = server
-  const listener = await Listener.listen({ host: '127.0.0.1', port: 0, reusePort: false, onError: () => {}, accept: (handle, remote) => server.accept(handle, remote) })
+  const listener = await Listener.listen({
+    host: '127.0.0.1',
+    port: 0,
+    reusePort: false,
+    onError: () => {},
+    accept: (handle, remote) => server.accept(handle, remote)
+  })
   t.teardown(() => listener.close())
   return listener.port
 }
@@ -59,10 +98,13 @@ t.test('what a leader refuses that leads no more is asked again, with the same t
     return asked.filter(({ kind }) => kind === message.kind).length < 3
   }
   const port = await open(t, { react: leading(refuses), topics: [jobsImage()] })
-  const transcript = await play(port, `
+  const transcript = await play(
+    port,
+    `
     a put 0 0 60 5~hello
     a reserve-with-timeout 60
-    a delete 1`)
+    a delete 1`
+  )
   t.match(transcript, /INSERTED 1\\r\\n"\n.*\n.*RESERVED 1 5\\r\\nhello\\r\\n"\n.*\n.*DELETED/)
   const claims = asked.filter(({ kind }) => kind === 'claim-jobs')
   t.equal(claims.length, 3)
@@ -72,8 +114,14 @@ t.test('what a leader refuses that leads no more is asked again, with the same t
 
 t.test('the jobs of a worker that leaves are given back, though the leader changes at this moment', async t => {
   let asked = 0
-  const port = await open(t, { react: leading(({ kind }) => kind === 'abandon-jobs' && ++asked < 3), topics: [jobsImage()] })
-  t.match(await play(port, 'a put 0 0 60 1~x\na reserve\na leave\nb reserve-with-timeout 10'), /b reserve.*\n.*RESERVED 1 1/)
+  const port = await open(t, {
+    react: leading(({ kind }) => kind === 'abandon-jobs' && ++asked < 3),
+    topics: [jobsImage()]
+  })
+  t.match(
+    await play(port, 'a put 0 0 60 1~x\na reserve\na leave\nb reserve-with-timeout 10'),
+    /b reserve.*\n.*RESERVED 1 1/
+  )
 })
 
 t.test('the first command makes the topic; later ones wait for its leader', async t => {
@@ -85,7 +133,10 @@ t.test('the first command makes the topic; later ones wait for its leader', asyn
       if (kind !== 'create-internal-topic') return
       made.push(name)
       out.tell(0 as never, { kind: 'metadata-changed', topics: [jobsImage()], deleted: [], cluster: null } as Message)
-      out.tell(replyTo, { kind: 'topics-created', correlation, results: [{ name, errorCode: 0, errorMessage: null }] } as Message)
+      out.tell(
+        replyTo,
+        { kind: 'topics-created', correlation, results: [{ name, errorCode: 0, errorMessage: null }] } as Message
+      )
     }
   })
   const transcript = await play(port, 'a use fax\na*3 stats-tube fax~put 0 0 0 1~x~put 0 0 0 1~y')
@@ -102,10 +153,20 @@ t.test('jobs that another broker leads are asked for through the links', async t
     asked.push({ ...rest, asked: (question ?? notice).kind })
     leads(question === undefined ? notice : { ...question, replyTo, correlation }, out)
   }
-  const port = await open(t, { react: links, topics: [jobsImage(2)], cluster: clusterImage([brokerImage(ownNode), brokerImage(2 as NodeId)]) })
-  t.match(await play(port, 'a put 0 0 60 1~x\na reserve\na delete 1'), /INSERTED 1.*\n.*\n.*RESERVED 1 1.*\n.*\n.*DELETED/)
+  const port = await open(t, {
+    react: links,
+    topics: [jobsImage(2)],
+    cluster: clusterImage([brokerImage(ownNode), brokerImage(2 as NodeId)])
+  })
+  t.match(
+    await play(port, 'a put 0 0 60 1~x\na reserve\na delete 1'),
+    /INSERTED 1.*\n.*\n.*RESERVED 1 1.*\n.*\n.*DELETED/
+  )
   const to = { to: 102, group: `${'f'.repeat(32)}-0` }
-  t.match(asked.filter(({ kind }) => kind === 'ask-partition'), ['put-jobs', 'claim-jobs', 'finish-job'].map(kind => ({ ...to, asked: kind })))
+  t.match(
+    asked.filter(({ kind }) => kind === 'ask-partition'),
+    ['put-jobs', 'claim-jobs', 'finish-job'].map(kind => ({ ...to, asked: kind }))
+  )
   t.match(asked.find(({ kind }) => kind === 'tell-partition'), { ...to, asked: 'use-tubes' })
 })
 

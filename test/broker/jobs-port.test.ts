@@ -14,7 +14,10 @@ t.test('a broker inside another program has none unless it is asked for', async 
   const jobsPort = await freePort()
   await using broker = await startBroker({ ...inMemory, jobsPort })
   t.equal(broker.jobsPort, jobsPort)
-  t.match(await play(jobsPort, 'a put 0 0 60 5~hello\na reserve\na delete 1'), /INSERTED 1(.*\n){2}.*RESERVED 1 5\\r\\nhello(.*\n){2}.*DELETED/)
+  t.match(
+    await play(jobsPort, 'a put 0 0 60 5~hello\na reserve\na delete 1'),
+    /INSERTED 1(.*\n){2}.*RESERVED 1 5\\r\\nhello(.*\n){2}.*DELETED/
+  )
 })
 
 t.test('a taken port is an error only if somebody chose it', async t => {
@@ -63,6 +66,11 @@ t.test('the metrics page shows each tube', async t => {
   await using broker = await startBroker({ ...inMemory, jobsPort, metricsTubes: 1 })
   await play(jobsPort, 'a use fax\na put 0 0 60 1~x\na put 0 60 60 1~y\na use mail\na put 0 0 60 1~z')
   const text = await (await fetch(`http://${broker.address}/metrics`)).text()
-  for (const line of ['ringmq_tube_ready{tube="fax"} 1', 'ringmq_tube_delayed{tube="fax"} 1', 'ringmq_tube_put_total{tube="fax"} 2', 'ringmq_tubes_omitted 1']) t.match(text, line)
+  for (const line of [
+    'ringmq_tube_ready{tube="fax"} 1',
+    'ringmq_tube_delayed{tube="fax"} 1',
+    'ringmq_tube_put_total{tube="fax"} 2',
+    'ringmq_tubes_omitted 1'
+  ]) t.match(text, line)
   t.notMatch(text, /tube="mail"/, 'it is one too many')
 })

@@ -13,14 +13,33 @@ t.setTimeout(600_000)
 
 t.test('each of three threads gets a third of the partitions that one of three brokers leads', async t => {
   const program = new URL('../threads/program.ts', import.meta.url)
-  const supervisor = await Supervisor.start({ threads: 3, program, init: { board: new SharedArrayBuffer(256) }, edge: { type: 'network' } })
+  const supervisor = await Supervisor.start({
+    threads: 3,
+    program,
+    init: { board: new SharedArrayBuffer(256) },
+    edge: { type: 'network' }
+  })
   t.teardown(async () => await supervisor.close())
   // That program has no partitions, and where an actor goes does not depend on its type.
   const placer = { place: async (name, spec) => await supervisor.place(name, { ...spec, type: 'echo' }) } as Placer
   const topicId = 'a'.repeat(32) as TopicId
-  const specs = Array.from({ length: 27 }, (_, partition) => ({ topicId, partition, voters: [0, 1, 2].map(i => 1 + (partition + i) % 3), mayBegin: true }) as unknown as PartitionSpec)
-  const { place } = partitionPlacer(placer, console as unknown as Logger, { exists: async () => false, remove: async () => {} })
+  const specs = Array.from(
+    { length: 27 },
+    (_, partition) =>
+      ({
+        topicId,
+        partition,
+        voters: [0, 1, 2].map(i => 1 + (partition + i) % 3),
+        mayBegin: true
+      }) as unknown as PartitionSpec
+  )
+  const { place } = partitionPlacer(placer, console as unknown as Logger, {
+    exists: async () => false,
+    remove: async () => {}
+  })
   t.match(await new Promise<Message>(resolve => place(topicId, specs).run(resolve)), { kind: 'partitions-placed' })
-  const threads = specs.filter(({ voters }) => voters[0] === 1).map(({ partition }) => supervisor.threadOf(partitionName(topicId, partition)))
+  const threads = specs.filter(({ voters }) => voters[0] === 1).map(({ partition }) =>
+    supervisor.threadOf(partitionName(topicId, partition))
+  )
   t.strictSame(threads.sort(), [0, 0, 0, 1, 1, 1, 2, 2, 2])
 })

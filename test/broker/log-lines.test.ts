@@ -12,15 +12,27 @@ import { createTopic, deleteTopic } from './requests.ts'
 t.test('start, topics and stop', async t => {
   const folder = await temporaryFolder(t)
   const loggingFile = join(folder, 'ringmq.log')
-  const broker = await openBroker(t, { dataDir: join(folder, 'data'), threads: 1, loggingLevel: 'info', loggingFile, logFlush: 'os' })
+  const broker = await openBroker(t, {
+    dataDir: join(folder, 'data'),
+    threads: 1,
+    loggingLevel: 'info',
+    loggingFile,
+    logFlush: 'os'
+  })
   const client = await openClient(t, broker)
   await createTopic(client, 'orders', 3, { 'retention.ms': '60000' })
   await deleteTopic(client, 'orders')
   client.close()
   await broker.close()
-  const lines = readFileSync(loggingFile, 'utf8').trim().split('\n').map(line => JSON.parse(line) as Record<string, unknown>)
+  const lines = readFileSync(loggingFile, 'utf8').trim().split('\n').map(line =>
+    JSON.parse(line) as Record<string, unknown>
+  )
   const line = (msg: string): unknown => lines.find(line => line.msg === msg)
-  t.match(line('RingMQ starts'), { version: /^\d/, data: join(folder, 'data'), settings: { 'log.flush': 'os', threads: 1 } })
+  t.match(line('RingMQ starts'), {
+    version: /^\d/,
+    data: join(folder, 'data'),
+    settings: { 'log.flush': 'os', threads: 1 }
+  })
   t.notMatch(line('RingMQ starts'), { settings: { num_partitions: 1 } }, 'settings at their defaults are left out')
   t.match(line('RingMQ is ready'), { clients: broker.address, cluster: broker.clusterId })
   t.match(line('topic created'), { topic: 'orders', partitions: 3, replicas: 1, config: { 'retention.ms': '60000' } })
@@ -42,7 +54,9 @@ t.test('a client that is disconnected again and again causes one warning', async
 
 t.test('a broker without a port for other brokers names no listener in DescribeQuorum', async t => {
   const client = await openClient(t, await openBroker(t, { dataDir: 'memory' }))
-  const { nodes } = await client.call(describeQuorum, 2, { topics: [{ name: '__cluster_metadata', partitions: [{ index: 0 }] }] })
+  const { nodes } = await client.call(describeQuorum, 2, {
+    topics: [{ name: '__cluster_metadata', partitions: [{ index: 0 }] }]
+  })
   t.strictSame(nodes.map(({ listeners }) => listeners), [[]])
 })
 
@@ -55,12 +69,18 @@ t.test('a start that fails', async t => {
 
 t.test('lost leaders: one line for many, and none without news', async t => {
   const lines: unknown[] = []
-  const write: Logger['info'] = (fields, text) => { lines.push({ ...fields, text }) }
+  const write: Logger['info'] = (fields, text) => {
+    lines.push({ ...fields, text })
+  }
   const log = new LostLeaders({ ...silentLogger, info: write, warn: write })
   for (let partition = 0; partition < 1000; partition++) log.lost(`orders-${partition}`)
   log.writeLost()
   log.writeLost()
   for (const count of [0, 7, 7, 0, 0]) log.writeLeaderless(count)
-  t.match(lines, [{ count: 1000, partitions: { length: 10 } }, { count: 7, text: /no leader/ }, { text: /have a leader$/ }])
+  t.match(lines, [
+    { count: 1000, partitions: { length: 10 } },
+    { count: 7, text: /no leader/ },
+    { text: /have a leader$/ }
+  ])
   t.equal(lines.length, 3)
 })

@@ -22,11 +22,16 @@ async function startOf (admin: Admin, topic: string): Promise<string> {
 t.test('messages are as old as the date says', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
   const { kafka, admin } = await openKafka(t, broker.address)
-  await admin.createTopics({ topics: [{ topic: 'week' }, { topic: 'month', configEntries: [{ name: 'retention.ms', value: String(30 * day) }] }] })
+  await admin.createTopics({
+    topics: [{ topic: 'week' }, { topic: 'month', configEntries: [{ name: 'retention.ms', value: String(30 * day) }] }]
+  })
   const producer = kafka.producer()
   await producer.connect()
   const send = async (topic: string, value: string, timestamp?: number): Promise<void> => {
-    await producer.send({ topic, messages: [{ value, ...timestamp === undefined ? {} : { timestamp: String(timestamp) } }] })
+    await producer.send({
+      topic,
+      messages: [{ value, ...timestamp === undefined ? {} : { timestamp: String(timestamp) } }]
+    })
   }
   for (const topic of ['week', 'month']) await send(topic, 'old')
   await broker.clock.advance('6d')
@@ -59,7 +64,9 @@ t.test('committed offsets expire by the date, and members stay', async t => {
   const consumer = kafka.consumer({ groupId: 'busy' })
   await consumer.connect()
   await consumer.subscribe({ topic: 'read' })
-  const joined = new Promise<void>(resolve => { consumer.on('consumer.group_join', () => resolve()) })
+  const joined = new Promise<void>(resolve => {
+    consumer.on('consumer.group_join', () => resolve())
+  })
   await consumer.run({ eachMessage: async () => {} })
   await joined
   const groups = async (): Promise<string[]> => (await admin.listGroups()).groups.map(({ groupId }) => groupId).sort()
@@ -95,7 +102,10 @@ t.test('other brokers go by the clock of the system', async t => {
     t.ok(error instanceof ConfigError)
     return error.message
   }
-  t.match(await refused({ dataDir, clock: 'manual' }), /^clock: "manual" is not allowed; allowed: only with dataDir: "memory"/)
+  t.match(
+    await refused({ dataDir, clock: 'manual' }),
+    /^clock: "manual" is not allowed; allowed: only with dataDir: "memory"/
+  )
   t.match(await refused({ dataDir: 'memory', clock: 'slow' }), /^clock: "slow" is not allowed; allowed: manual/)
   for (const options of [{}, { dataDir, threads: 1 }]) {
     const { clock } = await openBroker(t, options)

@@ -20,18 +20,36 @@ const quiet = { info: () => {}, warn: () => {}, error: () => {} }
 
 function logsOn (disk: FaultyDisk): ReactorLogs {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 }
-  const options = { dataDir: '/d', disk, clock, bootId: 'b', scans: { scan: undefined }, metrics: { observe: () => {} }, turn: () => 0, writeCacheBytes: 1 << 20, logger: quiet }
+  const options = {
+    dataDir: '/d',
+    disk,
+    clock,
+    bootId: 'b',
+    scans: { scan: undefined },
+    metrics: { observe: () => {} },
+    turn: () => 0,
+    writeCacheBytes: 1 << 20,
+    logger: quiet
+  }
   return new ReactorLogs(options as unknown as ReactorLogsOptions)
 }
 
 /** Thirty topics, snapshots at ten and twenty, and files from somewhere below ten on. */
-async function written ({ first = [], last = [] }: { first?: readonly MetadataRecord[], last?: readonly MetadataRecord[] } = {}): Promise<{ disk: FaultyDisk, logs: ReactorLogs, folder: string }> {
+async function written (
+  { first = [], last = [] }: { first?: readonly MetadataRecord[], last?: readonly MetadataRecord[] } = {}
+): Promise<{ disk: FaultyDisk, logs: ReactorLogs, folder: string }> {
   const disk = new FaultyDisk({ chance: seededChance(1) })
   const logs = logsOn(disk)
   const folder = logs.directory(metadataTopicId, 0)
   const entries = new LogEntries<MetadataRecord, Metadata>(new Metadata(founders(1)))
   const state = new ReplicaState(votersOnly([1 as MemberId]), entries)
-  const host = await LogHost.open({ directory: folder, disk, bootId: 'b', config: { flush: 'always', segmentBytesMax: 600 }, replay: state.replay() })
+  const host = await LogHost.open({
+    directory: folder,
+    disk,
+    bootId: 'b',
+    config: { flush: 'always', segmentBytesMax: 600 },
+    replay: state.replay()
+  })
   const put = async (record: MetadataRecord): Promise<void> => {
     host.append(batchOf([record]))
     await host.flush()
@@ -96,7 +114,10 @@ t.test('without any the log says too little: it is damaged', async t => {
   const { disk, logs, folder } = await written()
   await damage(disk, folder, 20)
   await damage(disk, folder, 10)
-  await t.rejects(opened(logs), { name: 'Unstartable', message: /damaged: the snapshots of what stood before it are missing or damaged/ })
+  await t.rejects(opened(logs), {
+    name: 'Unstartable',
+    message: /damaged: the snapshots of what stood before it are missing or damaged/
+  })
   const partitions = [3, 12].map(partition => logs.directory(topicId(7), partition))
   for (const directory of partitions) await disk.makeFolder(directory)
   const { entries, log } = await opened(logs, [{}])
@@ -109,7 +130,9 @@ t.test('without any the log says too little: it is damaged', async t => {
 t.test('where others have it, a log that is gone comes again from them, and does not vote before', async t => {
   const { disk, logs, folder } = await written()
   const store = await HardStateStore.open(disk, '/d/meta')
-  await new Promise(resolve => { store.save(`${metadataTopicId}-0`, { term: 3 as Term, vote: 1 }, resolve) })
+  await new Promise(resolve => {
+    store.save(`${metadataTopicId}-0`, { term: 3 as Term, vote: 1 }, resolve)
+  })
   await disk.removeFolder(folder)
   await disk.makeFolder(logs.directory(topicId(7), 3))
   const { entries, log } = await opened(logs, [{}])

@@ -12,17 +12,25 @@ import { append, batchOf, createTopic, deleteTopic } from './requests.ts'
 t.setTimeout(600_000)
 
 const files = async (brokers: Brokers, index: number, ending: string): Promise<string[]> =>
-  (await readdir(join(brokers.dataDir(index), 'topics', metadataGroupKey))).filter(name => name.endsWith(ending)).toSorted()
-const folders = async (brokers: Brokers, index: number): Promise<string[]> => await readdir(join(brokers.dataDir(index), 'topics'))
+  (await readdir(join(brokers.dataDir(index), 'topics', metadataGroupKey))).filter(name => name.endsWith(ending))
+    .toSorted()
+const folders = async (brokers: Brokers, index: number): Promise<string[]> =>
+  await readdir(join(brokers.dataDir(index), 'topics'))
 
-t.test('who was away meanwhile begins with the leader\'s snapshot, and all start with theirs', async t => {
+t.test("who was away meanwhile begins with the leader's snapshot, and all start with theirs", async t => {
   const brokers = await Brokers.three(t, {
-    raftControllerSnapshotFreq: 5, raftCompactionOverhead: 0, logSegmentBytes: 1024, defaultReplicationFactor: 3
+    raftControllerSnapshotFreq: 5,
+    raftCompactionOverhead: 0,
+    logSegmentBytes: 1024,
+    defaultReplicationFactor: 3
   })
   const client = await openClient(t, brokers.running.get(0)!)
   const kept = await createTopic(client, 'kept', 2)
   const gone = await createTopic(client, 'gone', 2)
-  await until(async () => (await folders(brokers, 2)).filter(name => name.startsWith(kept) || name.startsWith(gone)).length === 4, 'all hold both')
+  await until(
+    async () => (await folders(brokers, 2)).filter(name => name.startsWith(kept) || name.startsWith(gone)).length === 4,
+    'all hold both'
+  )
   await brokers.stop(2)
   const before = (await files(brokers, 2, '.log')).at(-1)!
   t.equal(await deleteTopic(client, 'gone'), 0)

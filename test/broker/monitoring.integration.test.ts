@@ -16,7 +16,13 @@ t.test('health and metrics tell of topics and partitions', async t => {
   await createTopic(client, 'orders', 4)
   for (let partition = 0; partition < 4; partition++) await append(client, 'orders', partition, batchOf(['one', 'two']))
   await readAll(client, 'orders', 3)
-  t.strictSame(JSON.parse(await get('health')), { status: 'ok', node: 'broker-1', quarantinedPartitions: 0, refusingPartitions: 0, leaderlessPartitions: 0 })
+  t.strictSame(JSON.parse(await get('health')), {
+    status: 'ok',
+    node: 'broker-1',
+    quarantinedPartitions: 0,
+    refusingPartitions: 0,
+    leaderlessPartitions: 0
+  })
   const page = await get('metrics')
   t.match(page, /^ringmq_topic_appended_records_total\{topic="orders"\} 8$/m)
   t.match(page, /^ringmq_topic_fetched_bytes_total\{topic="orders"\} [1-9]/m)
@@ -30,17 +36,24 @@ t.test('transactions that are open, and how they end', async t => {
   const broker = await openBroker(t)
   const client = new RingMQ({ brokers: broker.address })
   t.teardown(async () => await client.close())
-  const shows = async (pattern: RegExp): Promise<void> => await until(async () => pattern.test(await (await fetch(`http://${broker.address}/metrics`)).text()), String(pattern))
+  const shows = async (pattern: RegExp): Promise<void> =>
+    await until(
+      async () => pattern.test(await (await fetch(`http://${broker.address}/metrics`)).text()),
+      String(pattern)
+    )
   const producer = client.producer({ transactionalId: 'shop' })
   await producer.transaction(async tx => {
     await tx.send({ topic: 'orders', value: 'a' })
     await shows(/^ringmq_transactions_open 1$/m)
     await shows(/^ringmq_transactions_oldest_seconds 0?\.?[1-9]/m)
   })
-  await t.rejects(producer.transaction(async tx => {
-    await tx.send({ topic: 'orders', value: 'b' })
-    throw new Error('no')
-  }), { message: 'no' })
+  await t.rejects(
+    producer.transaction(async tx => {
+      await tx.send({ topic: 'orders', value: 'b' })
+      throw new Error('no')
+    }),
+    { message: 'no' }
+  )
   await shows(/^ringmq_transactions_committed_total 1$/m)
   await shows(/^ringmq_transactions_aborted_total 1$/m)
   await shows(/^ringmq_transactions_open 0$/m)
@@ -71,7 +84,8 @@ t.test('the last of three brokers knows that nobody leads its partitions, and is
   await Promise.all([brokers.stop(0), brokers.stop(1)])
   await until(async () => {
     const response = await fetch(`http://${last.address}/health`)
-    return response.status === 200 && (await response.json() as { leaderlessPartitions: number }).leaderlessPartitions === 4
+    return response.status === 200 &&
+      (await response.json() as { leaderlessPartitions: number }).leaderlessPartitions === 4
   }, 'the others are missed')
   t.match(await (await fetch(`http://${last.address}/metrics`)).text(), /^ringmq_leaderless_partitions 4$/m)
 })

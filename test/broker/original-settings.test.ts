@@ -24,7 +24,10 @@ t.setTimeout(600_000)
 type Seen = ((t: Test) => Promise<unknown>) | `test/${string}`
 
 const keys: Readonly<Record<string, Seen | 'unused'>> = {
-  node_id: async t => t.match(await (await fetch(`http://${(await openBroker(t, { nodeId: 'b-7' })).address}/health`)).json(), { node: 'b-7' }),
+  node_id: async t =>
+    t.match(await (await fetch(`http://${(await openBroker(t, { nodeId: 'b-7' })).address}/health`)).json(), {
+      node: 'b-7'
+    }),
   bind_addr: async t => t.equal((await openBroker(t, { bindAddr: 'localhost' })).host, 'localhost'),
   bind_port: async t => {
     const bindPort = await freePort()
@@ -75,21 +78,50 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
   deduplication_max_size: 'test/broker/deduplication.test.ts',
 
   'logging.level': async t => {
-    t.match(await linesOf(t, 'a.log', folder => ({ loggingFile: join(folder, 'a.log'), loggingLevel: 'info' })), 'RingMQ is ready')
-    t.notMatch(await linesOf(t, 'a.log', folder => ({ loggingFile: join(folder, 'a.log'), loggingLevel: 'error' })), 'RingMQ is ready')
+    t.match(
+      await linesOf(t, 'a.log', folder => ({ loggingFile: join(folder, 'a.log'), loggingLevel: 'info' })),
+      'RingMQ is ready'
+    )
+    t.notMatch(
+      await linesOf(t, 'a.log', folder => ({ loggingFile: join(folder, 'a.log'), loggingLevel: 'error' })),
+      'RingMQ is ready'
+    )
   },
-  'logging.file': async t => t.match(await linesOf(t, 'other.log', folder => ({ loggingFile: join(folder, 'other.log') })), 'RingMQ is ready'),
+  'logging.file': async t =>
+    t.match(await linesOf(t, 'other.log', folder => ({ loggingFile: join(folder, 'other.log') })), 'RingMQ is ready'),
   'logging.max_size': async t => {
     const folder = await temporaryFolder(t)
     const path = join(folder, 'ringmq.log')
     await writeFile(path, 'x'.repeat(5000))
-    const stop = watchLogFile(loggerOptions(brokerConfig({ loggingFile: path, loggingMaxBytes: 4096 })).file!, true, () => {})
-    await until(async () => (await readdir(folder)).some(name => name.startsWith('ringmq-')), 'the full file is set aside')
+    const stop = watchLogFile(
+      loggerOptions(brokerConfig({ loggingFile: path, loggingMaxBytes: 4096 })).file!,
+      true,
+      () => {}
+    )
+    await until(
+      async () => (await readdir(folder)).some(name => name.startsWith('ringmq-')),
+      'the full file is set aside'
+    )
     await stop()
   },
-  'logging.max_backups': async t => t.strictSame([(await swept(t, { loggingMaxBackups: 1 })).length, (await swept(t, { loggingMaxBackups: 3 })).length], [1, 3]),
-  'logging.max_age': async t => t.strictSame([(await swept(t, { loggingMaxAgeMs: '1d' })).length, (await swept(t, { loggingMaxAgeMs: '10d' })).length], [0, 3]),
-  'logging.compress': async t => t.strictSame([(await swept(t, { loggingCompress: false }))[0]!.endsWith('.gz'), (await swept(t, { loggingCompress: true }))[0]!.endsWith('.gz')], [false, true])
+  'logging.max_backups': async t =>
+    t.strictSame(
+      [(await swept(t, { loggingMaxBackups: 1 })).length, (await swept(t, { loggingMaxBackups: 3 })).length],
+      [1, 3]
+    ),
+  'logging.max_age': async t =>
+    t.strictSame(
+      [(await swept(t, { loggingMaxAgeMs: '1d' })).length, (await swept(t, { loggingMaxAgeMs: '10d' })).length],
+      [0, 3]
+    ),
+  'logging.compress': async t =>
+    t.strictSame(
+      [
+        (await swept(t, { loggingCompress: false }))[0]!.endsWith('.gz'),
+        (await swept(t, { loggingCompress: true }))[0]!.endsWith('.gz')
+      ],
+      [false, true]
+    )
 }
 
 const page = readFileSync('docs/reference/configuration.md', 'utf8')
@@ -98,7 +130,9 @@ for (const [key, seen] of Object.entries(keys)) {
   t.test(key, async t => {
     const name = settingNames.find(name => [settings[name].key, (settings[name] as Setting).alias].includes(key))!
     t.ok(name, 'is a setting')
-    const { warnings } = loadConfig({ file: { name: 'broker.yaml', text: JSON.stringify({ [key]: settings[name].fallback }) } })
+    const { warnings } = loadConfig({
+      file: { name: 'broker.yaml', text: JSON.stringify({ [key]: settings[name].fallback }) }
+    })
     const row = page.split('\n').find(line => line.startsWith(`| \`${settings[name].key}\` |`))!
     if (seen === 'unused') {
       t.match(warnings, [/^\S+ \(from broker\.yaml:1\) is accepted but has no effect( yet)?: \w/])
@@ -116,7 +150,9 @@ for (const [key, seen] of Object.entries(keys)) {
 t.test('a broker inside a program warns as well', async t => {
   const warned = once(process, 'warning')
   await openBroker(t, { raftControllerGroupId: 1, logFlush: 'os' })
-  t.match(await warned, [{ message: /^raft\.controller_group_id \(from option raftControllerGroupId\) is accepted but has no effect: / }])
+  t.match(await warned, [{
+    message: /^raft\.controller_group_id \(from option raftControllerGroupId\) is accepted but has no effect: /
+  }])
 })
 
 /** What a broker with such options writes into its log file. */
@@ -131,7 +167,10 @@ async function linesOf (t: Test, file: string, options: (folder: string) => Brok
 async function writesSnapshots (t: Test, options: BrokerOptions): Promise<void> {
   const dataDir = await temporaryFolder(t)
   const client = await openClient(t, await openBroker(t, { dataDir, threads: 1, ...options }))
-  const newest = (): string => readdirSync(join(dataDir, 'topics', metadataGroupKey)).filter(name => name.endsWith('.snapshot')).toSorted().at(-1) ?? ''
+  const newest = (): string =>
+    readdirSync(join(dataDir, 'topics', metadataGroupKey)).filter(name => name.endsWith('.snapshot')).toSorted().at(
+      -1
+    ) ?? ''
   const first = newest()
   for (let i = 0; i < 8; i++) await createTopic(client, `t${i}`)
   await until(() => newest() > first, 'a later snapshot is there')

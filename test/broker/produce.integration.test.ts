@@ -9,7 +9,17 @@ import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from './raw-client.ts'
-import { append, batchOf, createTopic, deleteTopic, fetchFrom, offsetAt, partitionsOf, readAll, whenLed } from './requests.ts'
+import {
+  append,
+  batchOf,
+  createTopic,
+  deleteTopic,
+  fetchFrom,
+  offsetAt,
+  partitionsOf,
+  readAll,
+  whenLed
+} from './requests.ts'
 
 t.setTimeout(600_000)
 
@@ -18,23 +28,41 @@ t.test('every version appends, and offsets are dense', async t => {
   const topicId = await createTopic(client, 'orders')
   let next = 0
   for (let version = 3; version <= 13; version++) {
-    const produced = await append(client, 'orders', 0, batchOf([`${version}a`, `${version}b`]), version >= 13 ? { version, topicId } : { version })
+    const produced = await append(
+      client,
+      'orders',
+      0,
+      batchOf([`${version}a`, `${version}b`]),
+      version >= 13 ? { version, topicId } : { version }
+    )
     t.match(produced, { errorCode: 0, baseOffset: next, logAppendTimeMs: -1 })
     next += 2
   }
   const records = await readAll(client, 'orders')
   t.same(records.map(record => record.offset), Array.from({ length: next }, (_, i) => i))
-  t.same(records.map(record => record.value), Array.from({ length: next }, (_, i) => `${3 + (i >> 1)}${i % 2 === 0 ? 'a' : 'b'}`))
+  t.same(
+    records.map(record => record.value),
+    Array.from({ length: next }, (_, i) => `${3 + (i >> 1)}${i % 2 === 0 ? 'a' : 'b'}`)
+  )
 })
 
 t.test('acks 0 has no answer, acks 1 and -1 have one, anything else is refused', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders')
   const silent = batchOf(['silent'])
-  client.send(produce, 9, { acks: 0, timeoutMs: 1000, topics: [{ name: 'orders', partitions: [{ index: 0, records: silent }] }] })
+  client.send(produce, 9, {
+    acks: 0,
+    timeoutMs: 1000,
+    topics: [{ name: 'orders', partitions: [{ index: 0, records: silent }] }]
+  })
   t.match(await append(client, 'orders', 0, batchOf(['leader']), { acks: 1 }), { errorCode: 0, baseOffset: 1 })
   t.match(await append(client, 'orders', 0, batchOf(['all'])), { errorCode: 0, baseOffset: 2 })
-  for (const acks of [2, -2, 32767]) t.match(await append(client, 'orders', 0, batchOf(['x']), { acks }), { errorCode: ErrorCode.INVALID_REQUIRED_ACKS, baseOffset: -1 })
+  for (const acks of [2, -2, 32767]) {
+    t.match(await append(client, 'orders', 0, batchOf(['x']), { acks }), {
+      errorCode: ErrorCode.INVALID_REQUIRED_ACKS,
+      baseOffset: -1
+    })
+  }
   t.same((await readAll(client, 'orders')).map(record => record.value), ['silent', 'leader', 'all'])
 })
 
@@ -43,7 +71,11 @@ t.test('a batch without acknowledgement that is refused ends the connection', as
   const client = await openClient(t, broker)
   const other = await openClient(t, broker)
   await createTopic(client, 'orders')
-  client.send(produce, 9, { acks: 0, timeoutMs: 1000, topics: [{ name: 'nowhere', partitions: [{ index: 0, records: batchOf(['x']) }] }] })
+  client.send(produce, 9, {
+    acks: 0,
+    timeoutMs: 1000,
+    topics: [{ name: 'nowhere', partitions: [{ index: 0, records: batchOf(['x']) }] }]
+  })
   await client.closed
   t.match(await append(other, 'orders', 0, batchOf(['x'])), { errorCode: 0, baseOffset: 0 })
 })
@@ -52,7 +84,9 @@ t.test('versions 0 to 2 are refused with an answer', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders')
   for (const version of [0, 1, 2]) {
-    t.match(await append(client, 'orders', 0, batchOf(['x']), { version }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
+    t.match(await append(client, 'orders', 0, batchOf(['x']), { version }), {
+      errorCode: ErrorCode.UNSUPPORTED_VERSION
+    })
   }
   t.equal((await offsetAt(client, 'orders', -1)).offset, 0)
 })
@@ -74,7 +108,14 @@ t.test('what is no sound batch is refused, and nothing of it is stored', async t
     ['too small a length', changed(view => view.setInt32(8, 10)), ErrorCode.CORRUPT_MESSAGE],
     ['too large a length', changed(view => view.setInt32(8, 0x7fffffff)), ErrorCode.CORRUPT_MESSAGE],
     ['a negative length', changed(view => view.setInt32(8, -1)), ErrorCode.CORRUPT_MESSAGE],
-    ['no records', changed(view => { view.setInt32(57, 0); view.setInt32(23, -1) }), ErrorCode.INVALID_RECORD],
+    [
+      'no records',
+      changed(view => {
+        view.setInt32(57, 0)
+        view.setInt32(23, -1)
+      }),
+      ErrorCode.INVALID_RECORD
+    ],
     ['a count that is not its last offset', changed(view => view.setInt32(57, 3)), ErrorCode.INVALID_RECORD],
     ['a huge count', changed(view => view.setInt32(57, 0x7fffffff)), ErrorCode.INVALID_RECORD],
     ['a last offset below zero', changed(view => view.setInt32(23, -2)), ErrorCode.INVALID_RECORD],
@@ -86,9 +127,15 @@ t.test('what is no sound batch is refused, and nothing of it is stored', async t
     ['no bytes', new Uint8Array(0), ErrorCode.INVALID_RECORD],
     ['null', null, ErrorCode.INVALID_RECORD],
     ['a control batch', batchOf(['x'], { attributes: 0x20 }), ErrorCode.INVALID_RECORD],
-    ['a transactional batch', batchOf(['x'], { attributes: 0x10, producerId: 1, producerEpoch: 0, baseSequence: 0 }), ErrorCode.INVALID_RECORD]
+    [
+      'a transactional batch',
+      batchOf(['x'], { attributes: 0x10, producerId: 1, producerEpoch: 0, baseSequence: 0 }),
+      ErrorCode.INVALID_RECORD
+    ]
   ]
-  for (const [what, records, errorCode] of cases) t.match(await append(client, 'orders', 0, records), { errorCode, baseOffset: -1 }, what)
+  for (const [what, records, errorCode] of cases) {
+    t.match(await append(client, 'orders', 0, records), { errorCode, baseOffset: -1 }, what)
+  }
   t.equal((await offsetAt(client, 'orders', -1)).offset, 0)
   t.match(await append(client, 'orders', 0, good), { errorCode: 0, baseOffset: 0 })
 })
@@ -98,8 +145,13 @@ t.test('a batch larger than max.message.bytes is refused, one of that size is ta
   const batch = batchOf(['x'.repeat(3000)])
   await createTopic(client, 'small', 1, { 'max.message.bytes': String(batch.length) })
   t.match(await append(client, 'small', 0, batch), { errorCode: 0, baseOffset: 0 })
-  t.match(await append(client, 'small', 0, batchOf(['x'.repeat(3001)])), { errorCode: ErrorCode.MESSAGE_TOO_LARGE, baseOffset: -1 })
-  const { results } = await client.call(describeConfigs, 4, { resources: [{ resourceType: 2, resourceName: 'small', configurationKeys: ['max.message.bytes', 'retention.ms'] }] })
+  t.match(await append(client, 'small', 0, batchOf(['x'.repeat(3001)])), {
+    errorCode: ErrorCode.MESSAGE_TOO_LARGE,
+    baseOffset: -1
+  })
+  const { results } = await client.call(describeConfigs, 4, {
+    resources: [{ resourceType: 2, resourceName: 'small', configurationKeys: ['max.message.bytes', 'retention.ms'] }]
+  })
   t.match(results[0]!.configs.toSorted((a, b) => a.name < b.name ? -1 : 1), [
     { name: 'max.message.bytes', value: String(batch.length), configSource: 1 },
     { name: 'retention.ms', value: '604800000' }
@@ -111,9 +163,19 @@ t.test('topics and partitions that are not there', async t => {
   const topicId = await createTopic(client, 'orders', 2)
   const batch = batchOf(['x'])
   t.match(await append(client, 'nowhere', 0, batch), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
-  for (const partition of [2, -1, 0x7fffffff, -0x80000000]) t.match(await append(client, 'orders', partition, batch), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }, `partition ${partition}`)
-  t.match(await append(client, '', 0, batch, { version: 13, topicId: 'ab'.repeat(16) }), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
-  t.match(await append(client, '', 7, batch, { version: 13, topicId }), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION })
+  for (const partition of [2, -1, 0x7fffffff, -0x80000000]) {
+    t.match(
+      await append(client, 'orders', partition, batch),
+      { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION },
+      `partition ${partition}`
+    )
+  }
+  t.match(await append(client, '', 0, batch, { version: 13, topicId: 'ab'.repeat(16) }), {
+    errorCode: ErrorCode.UNKNOWN_TOPIC_ID
+  })
+  t.match(await append(client, '', 7, batch, { version: 13, topicId }), {
+    errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  })
   t.match(await append(client, '', 1, batch, { version: 13, topicId }), { errorCode: 0, baseOffset: 0 })
 })
 
@@ -133,13 +195,27 @@ t.test('one request for partitions of several topics, good and bad mixed, is ans
         { name: 'b', partitions: [{ index: 0, records: bad }, { index: 0, records: batchOf(['b0']) }] }
       ]
     })
-    t.same(topics.map(({ name, partitions }) => [name, partitions.map(({ index, errorCode, baseOffset }) => [index, errorCode, baseOffset])]), [
-      ['a', [[5, 0, 0], [0, 0, 0], [3, 0, 0], [9, 3, -1], [1, 0, 0]]],
-      ['none', [[0, 3, -1]]],
-      ['b', [[0, 2, -1], [0, 0, 0]]]
+    t.same(
+      topics.map((
+        { name, partitions }
+      ) => [name, partitions.map(({ index, errorCode, baseOffset }) => [index, errorCode, baseOffset])]),
+      [
+        ['a', [[5, 0, 0], [0, 0, 0], [3, 0, 0], [9, 3, -1], [1, 0, 0]]],
+        ['none', [[0, 3, -1]]],
+        ['b', [[0, 2, -1], [0, 0, 0]]]
+      ]
+    )
+    const fetched = partitionsOf(
+      await fetchFrom(client, [0, 1, 2, 3, 4, 5].map(partition => ({ topic: 'a', partition })))
+    )
+    t.same([...fetched].map(([name, { highWatermark }]) => [name, highWatermark]).toSorted(), [
+      ['a/0', 1],
+      ['a/1', 1],
+      ['a/2', 0],
+      ['a/3', 1],
+      ['a/4', 0],
+      ['a/5', 1]
     ])
-    const fetched = partitionsOf(await fetchFrom(client, [0, 1, 2, 3, 4, 5].map(partition => ({ topic: 'a', partition }))))
-    t.same([...fetched].map(([name, { highWatermark }]) => [name, highWatermark]).toSorted(), [['a/0', 1], ['a/1', 1], ['a/2', 0], ['a/3', 1], ['a/4', 0], ['a/5', 1]])
   }
 })
 
@@ -150,10 +226,15 @@ t.test('requests in flight are answered in order, on one thread and over several
     // The client itself fails when an answer comes out of turn. Long polls between the others hold up those behind them.
     const answers = await Promise.all(Array.from({ length: 300 }, async (_, i) => {
       switch (i % 4) {
-        case 0: return (await append(client, 'a', i % 6, batchOf([`${i}`]))).errorCode
-        case 1: return (await offsetAt(client, 'a', -1, { partition: i % 6 })).errorCode
-        case 2: return (await client.call(metadata, 12, { topics: [{ name: 'a' }] })).topics[0]!.errorCode
-        default: return partitionsOf(await fetchFrom(client, [{ topic: 'a', partition: i % 6, offset: 0 }], { maxWaitMs: 5 })).get(`a/${i % 6}`)!.errorCode
+        case 0:
+          return (await append(client, 'a', i % 6, batchOf([`${i}`]))).errorCode
+        case 1:
+          return (await offsetAt(client, 'a', -1, { partition: i % 6 })).errorCode
+        case 2:
+          return (await client.call(metadata, 12, { topics: [{ name: 'a' }] })).topics[0]!.errorCode
+        default:
+          return partitionsOf(await fetchFrom(client, [{ topic: 'a', partition: i % 6, offset: 0 }], { maxWaitMs: 5 }))
+            .get(`a/${i % 6}`)!.errorCode
       }
     }))
     t.same([...new Set(answers)], [0])
@@ -165,9 +246,16 @@ t.test('more in flight than one connection may have: every batch is stored as it
   await createTopic(client, 'orders', 2)
   // All of one size, so that a batch in another's place would look sound.
   const values = Array.from({ length: 2000 }, (_, i) => `${i}`.padStart(40, '-'))
-  const produced = await Promise.all(values.map(async (value, i) => await append(client, 'orders', i % 2, batchOf([value]))))
+  const produced = await Promise.all(
+    values.map(async (value, i) => await append(client, 'orders', i % 2, batchOf([value])))
+  )
   t.same(produced.filter(({ errorCode }) => errorCode !== 0), [])
-  for (const partition of [0, 1]) t.same((await readAll(client, 'orders', partition)).map(record => record.value), values.filter((_, i) => i % 2 === partition))
+  for (const partition of [0, 1]) {
+    t.same(
+      (await readAll(client, 'orders', partition)).map(record => record.value),
+      values.filter((_, i) => i % 2 === partition)
+    )
+  }
 })
 
 t.test('idempotent producers', async t => {
@@ -177,15 +265,27 @@ t.test('idempotent producers', async t => {
   let client = await RawClient.connect(broker.address)
   await createTopic(client, 'orders', 2)
   const newProducer = async (): Promise<number> => {
-    const { errorCode, producerId, producerEpoch } = await client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 1000 })
+    const { errorCode, producerId, producerEpoch } = await client.call(initProducerId, 4, {
+      transactionalId: null,
+      transactionTimeoutMs: 1000
+    })
     t.same([errorCode, producerEpoch], [0, 0])
     return producerId
   }
   const producerId = await newProducer()
   const other = await newProducer()
   t.not(producerId, other)
-  const send = async (baseSequence: number, values: readonly string[], more: { id?: number, epoch?: number, partition?: number } = {}): Promise<[number, number]> => {
-    const { errorCode, baseOffset } = await append(client, 'orders', more.partition ?? 0, batchOf(values, { producerId: more.id ?? producerId, producerEpoch: more.epoch ?? 0, baseSequence }))
+  const send = async (
+    baseSequence: number,
+    values: readonly string[],
+    more: { id?: number, epoch?: number, partition?: number } = {}
+  ): Promise<[number, number]> => {
+    const { errorCode, baseOffset } = await append(
+      client,
+      'orders',
+      more.partition ?? 0,
+      batchOf(values, { producerId: more.id ?? producerId, producerEpoch: more.epoch ?? 0, baseSequence })
+    )
     return [errorCode, baseOffset]
   }
   t.same(await send(0, ['0', '1', '2']), [0, 0])
@@ -196,12 +296,20 @@ t.test('idempotent producers', async t => {
   t.same(await send(0, ['a'], { id: other }), [0, 4], 'producers do not know each other')
   t.same(await send(0, ['0', '1', '2'], { partition: 1 }), [0, 0], 'nor do partitions')
   const { topics } = await client.call(describeProducers, 0, { topics: [{ name: 'orders', partitionIndexes: [1, 7] }] })
-  t.match(topics[0]!.partitions, [{ errorCode: 0, activeProducers: [{ producerId, producerEpoch: 0, lastSequence: 2 }] }, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, activeProducers: [] }])
+  t.match(topics[0]!.partitions, [
+    { errorCode: 0, activeProducers: [{ producerId, producerEpoch: 0, lastSequence: 2 }] },
+    { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, activeProducers: [] }
+  ])
   for (let sequence = 4; sequence < 8; sequence++) t.same(await send(sequence, [`${sequence}`]), [0, sequence + 1])
   t.same(await send(3, ['3']), [0, 3], 'the fifth last is known')
   t.same(await send(0, ['0', '1', '2']), [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, -1], 'an older one is not')
   // In flight together: the second and third copy wait for what the first does.
-  t.same(await Promise.all([send(8, ['8', '9']), send(8, ['8', '9']), send(8, ['8', '9']), send(10, ['10'])]), [[0, 9], [0, 9], [0, 9], [0, 11]])
+  t.same(await Promise.all([send(8, ['8', '9']), send(8, ['8', '9']), send(8, ['8', '9']), send(10, ['10'])]), [
+    [0, 9],
+    [0, 9],
+    [0, 9],
+    [0, 11]
+  ])
   const before = await readAll(client, 'orders')
 
   client.close()
@@ -225,7 +333,12 @@ t.test('the first batch of a new producer is the first, however many are under w
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders')
   const send = async (baseSequence: number, values: readonly string[]): Promise<[number, number]> => {
-    const { errorCode, baseOffset } = await append(client, 'orders', 0, batchOf(values, { producerId: 7, producerEpoch: 0, baseSequence }))
+    const { errorCode, baseOffset } = await append(
+      client,
+      'orders',
+      0,
+      batchOf(values, { producerId: 7, producerEpoch: 0, baseSequence })
+    )
     return [errorCode, baseOffset]
   }
   t.same(await send(3, ['d']), [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, -1])
@@ -275,12 +388,21 @@ t.test('one more than a thread can have open: what is too much is refused, and n
   await createTopic(client, 'orders', 2)
   const batch = batchOf(['x'])
   const { topics } = await client.call(produce, 9, {
-    acks: -1, timeoutMs: 60_000, topics: [{ name: 'orders', partitions: Array.from({ length: 70_000 }, (_, i) => ({ index: i % 2, records: batch })) }]
+    acks: -1,
+    timeoutMs: 60_000,
+    topics: [{
+      name: 'orders',
+      partitions: Array.from({ length: 70_000 }, (_, i) => ({ index: i % 2, records: batch }))
+    }]
   })
   const codes = new Map<number, number>()
   for (const { errorCode } of topics[0]!.partitions) codes.set(errorCode, (codes.get(errorCode) ?? 0) + 1)
-  t.ok([...codes.keys()].every(code => code === 0 || code === ErrorCode.NOT_ENOUGH_REPLICAS), `${JSON.stringify([...codes])}`)
-  const stored = (await offsetAt(client, 'orders', -1)).offset + (await offsetAt(client, 'orders', -1, { partition: 1 })).offset
+  t.ok(
+    [...codes.keys()].every(code => code === 0 || code === ErrorCode.NOT_ENOUGH_REPLICAS),
+    `${JSON.stringify([...codes])}`
+  )
+  const stored = (await offsetAt(client, 'orders', -1)).offset +
+    (await offsetAt(client, 'orders', -1, { partition: 1 })).offset
   t.equal(stored, codes.get(0))
   t.match(await append(client, 'orders', 0, batch), { errorCode: 0 })
 })
@@ -307,7 +429,9 @@ t.test('a topic that is deleted and made anew never meets its old log', async t 
     }
     t.equal(await deleteTopic(client, 'orders'), 0)
     t.equal(await deleteTopic(client, 'orders'), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    t.match(await append(client, '', 1, batchOf(['late']), { version: 13, topicId }), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+    t.match(await append(client, '', 1, batchOf(['late']), { version: 13, topicId }), {
+      errorCode: ErrorCode.UNKNOWN_TOPIC_ID
+    })
   }
   t.equal(ids.size, 4)
 })

@@ -7,7 +7,13 @@ import { fetch } from '../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
-import { baseOffsetOf, batchBytesOf, batchHeaderBytes, isControl, recordCountOf } from '../../src/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  isControl,
+  recordCountOf
+} from '../../src/record/record-batch.ts'
 import { buildBatch, type BatchInput, readRecords } from '../../src/record/records.ts'
 import { until } from '../until.ts'
 import type { RawClient } from './raw-client.ts'
@@ -17,13 +23,25 @@ export type FetchedPartition = ResponseToRead<typeof fetch>['topics'][number]['p
 export type FetchResponse = ResponseToRead<typeof fetch>
 
 /** @returns the topic's id */
-export async function createTopic (client: RawClient, name: string, partitions = 1, config: Readonly<Record<string, string>> = {}): Promise<string> {
+export async function createTopic (
+  client: RawClient,
+  name: string,
+  partitions = 1,
+  config: Readonly<Record<string, string>> = {}
+): Promise<string> {
   const configs = Object.entries(config).map(([name, value]) => ({ name, value }))
   const create = async (): Promise<ResponseToRead<typeof createTopics>['topics'][number]> =>
-    (await client.call(createTopics, 7, { topics: [{ name, numPartitions: partitions, replicationFactor: -1, configs }], timeoutMs: 30_000 })).topics[0]!
+    (await client.call(createTopics, 7, {
+      topics: [{ name, numPartitions: partitions, replicationFactor: -1, configs }],
+      timeoutMs: 30_000
+    })).topics[0]!
   let answer = await create()
   // As clients do: on a busy machine the controller may change at any time.
-  await until(async () => answer.errorCode !== ErrorCode.NOT_CONTROLLER || (answer = await create()).errorCode !== ErrorCode.NOT_CONTROLLER, 'a controller is there')
+  await until(
+    async () =>
+      answer.errorCode !== ErrorCode.NOT_CONTROLLER || (answer = await create()).errorCode !== ErrorCode.NOT_CONTROLLER,
+    'a controller is there'
+  )
   const { errorCode, errorMessage, topicId } = answer
   if (errorCode !== 0) throw new Error(`topic ${name}: error ${errorCode} ${errorMessage ?? ''}`)
   return topicId
@@ -45,9 +63,19 @@ export interface ProduceOptions {
   readonly topicId?: string
 }
 
-export async function append (client: RawClient, topic: string, partition: number, records: Uint8Array | null, { version = 9, acks = -1, topicId }: ProduceOptions = {}): Promise<ProducedPartition> {
+export async function append (
+  client: RawClient,
+  topic: string,
+  partition: number,
+  records: Uint8Array | null,
+  { version = 9, acks = -1, topicId }: ProduceOptions = {}
+): Promise<ProducedPartition> {
   const named = topicId === undefined ? { name: topic } : { topicId }
-  const response = await client.call(produce, version, { acks, timeoutMs: 30_000, topics: [{ ...named, partitions: [{ index: partition, records }] }] })
+  const response = await client.call(produce, version, {
+    acks,
+    timeoutMs: 30_000,
+    topics: [{ ...named, partitions: [{ index: partition, records }] }]
+  })
   return response.topics[0]!.partitions[0]!
 }
 
@@ -72,8 +100,21 @@ export interface FetchFrom {
   readonly leaderEpoch?: number
 }
 
-export async function fetchFrom (client: RawClient, from: readonly FetchFrom[], options: FetchOptions = {}): Promise<FetchResponse> {
-  const { version = 12, maxWaitMs = 0, minBytes = 1, maxBytes = 50 << 20, sessionId = 0, sessionEpoch = -1, forgotten = [], isolationLevel = 0 } = options
+export async function fetchFrom (
+  client: RawClient,
+  from: readonly FetchFrom[],
+  options: FetchOptions = {}
+): Promise<FetchResponse> {
+  const {
+    version = 12,
+    maxWaitMs = 0,
+    minBytes = 1,
+    maxBytes = 50 << 20,
+    sessionId = 0,
+    sessionEpoch = -1,
+    forgotten = [],
+    isolationLevel = 0
+  } = options
   return await client.call(fetch, version, {
     maxWaitMs,
     minBytes,
@@ -91,17 +132,27 @@ export async function fetchFrom (client: RawClient, from: readonly FetchFrom[], 
 
 /** All partitions of an answer, by topic's name or id and index. */
 export function partitionsOf (response: FetchResponse): Map<string, FetchedPartition> {
-  return new Map(response.topics.flatMap(({ name, topicId, partitions }) =>
-    partitions.map(partition => [`${name === '' ? topicId : name}/${partition.index}`, partition] as const)))
+  return new Map(
+    response.topics.flatMap(({ name, topicId, partitions }) =>
+      partitions.map(partition => [`${name === '' ? topicId : name}/${partition.index}`, partition] as const)
+    )
+  )
 }
 
-export interface ReadRecord { readonly offset: number, readonly value: string }
+export interface ReadRecord {
+  readonly offset: number
+  readonly value: string
+}
 
 /** The records of whole uncompressed batches; what is cut short at the end is left out, as clients do. */
 export function recordsIn (bytes: Uint8Array | null): ReadRecord[] {
   const records: ReadRecord[] = []
   if (bytes === null) return records
-  for (let at = 0; at + batchHeaderBytes <= bytes.length && at + batchBytesOf(bytes, at) <= bytes.length; at += batchBytesOf(bytes, at)) {
+  for (
+    let at = 0;
+    at + batchHeaderBytes <= bytes.length && at + batchBytesOf(bytes, at) <= bytes.length;
+    at += batchBytesOf(bytes, at)
+  ) {
     const payload = bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at))
     for (const { offsetDelta, value } of readRecords(payload, recordCountOf(bytes, at))) {
       records.push({ offset: baseOffsetOf(bytes, at) + offsetDelta, value: Buffer.from(value ?? []).toString() })
@@ -115,10 +166,16 @@ export async function readAll (client: RawClient, topic: string, partition = 0, 
   const records: ReadRecord[] = []
   for (;;) {
     const fetched = partitionsOf(await fetchFrom(client, [{ topic, partition, offset }])).get(`${topic}/${partition}`)!
-    if (fetched.errorCode !== 0) throw new Error(`fetch of ${topic}/${partition} at ${offset}: error ${fetched.errorCode}`)
+    if (fetched.errorCode !== 0) {
+      throw new Error(`fetch of ${topic}/${partition} at ${offset}: error ${fetched.errorCode}`)
+    }
     const more = recordsIn(fetched.records).filter(record => record.offset >= offset)
     if (more.length === 0) {
-      if (offset < fetched.highWatermark) throw new Error(`nothing at ${offset} of ${topic}/${partition}, though the high watermark is ${fetched.highWatermark}`)
+      if (offset < fetched.highWatermark) {
+        throw new Error(
+          `nothing at ${offset} of ${topic}/${partition}, though the high watermark is ${fetched.highWatermark}`
+        )
+      }
       return records
     }
     records.push(...more)
@@ -129,8 +186,10 @@ export async function readAll (client: RawClient, topic: string, partition = 0, 
 /** The messages of a partition, as clients see them: without control batches. By offset. */
 export async function messagesOf (client: RawClient, topic: string, partition = 0): Promise<Array<[number, string]>> {
   const messages: Array<[number, string]> = []
-  for (let { offset } = await offsetAt(client, topic, -2, { partition }); ;) {
-    const { records, highWatermark } = partitionsOf(await fetchFrom(client, [{ topic, partition, offset }])).get(`${topic}/${partition}`)!
+  for (let { offset } = await offsetAt(client, topic, -2, { partition });;) {
+    const { records, highWatermark } = partitionsOf(await fetchFrom(client, [{ topic, partition, offset }])).get(
+      `${topic}/${partition}`
+    )!
     if (records === null || records.length === 0) return messages
     for (let at = 0; at < records.length; at += batchBytesOf(records, at)) {
       const batch = records.subarray(at, at + batchBytesOf(records, at))
@@ -143,9 +202,16 @@ export async function messagesOf (client: RawClient, topic: string, partition = 
 }
 
 /** Asks for one partition's offset. -1 latest, -2 earliest, … */
-export async function offsetAt (client: RawClient, topic: string, timestamp: number, options: { partition?: number, version?: number, leaderEpoch?: number } = {}): Promise<{ errorCode: number, offset: number, timestamp: number, leaderEpoch: number }> {
+export async function offsetAt (
+  client: RawClient,
+  topic: string,
+  timestamp: number,
+  options: { partition?: number, version?: number, leaderEpoch?: number } = {}
+): Promise<{ errorCode: number, offset: number, timestamp: number, leaderEpoch: number }> {
   const { partition = 0, version = 9, leaderEpoch = -1 } = options
-  const response = await client.call(listOffsets, version, { topics: [{ name: topic, partitions: [{ index: partition, timestamp, currentLeaderEpoch: leaderEpoch }] }] })
+  const response = await client.call(listOffsets, version, {
+    topics: [{ name: topic, partitions: [{ index: partition, timestamp, currentLeaderEpoch: leaderEpoch }] }]
+  })
   const { index: _index, ...answer } = response.topics[0]!.partitions[0]!
   return answer
 }

@@ -7,10 +7,15 @@ import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAl
 t.setTimeout(600_000)
 
 t.test('retention deletes whole segments; what lies below is out of range', async t => {
-  const client = await openClient(t, await openBroker(t, { dataDir: await temporaryFolder(t), threads: 1, logFlush: 'os' }))
+  const client = await openClient(
+    t,
+    await openBroker(t, { dataDir: await temporaryFolder(t), threads: 1, logFlush: 'os' })
+  )
   await createTopic(client, 'old', 1, { 'segment.bytes': '65536', 'retention.bytes': '100000' })
   const value = 'x'.repeat(8000)
-  for (let i = 0; i < 60; i++) t.equal((await append(client, 'old', 0, batchOf([value], { timestamp: Date.now() }))).baseOffset, i)
+  for (let i = 0; i < 60; i++) {
+    t.equal((await append(client, 'old', 0, batchOf([value], { timestamp: Date.now() }))).baseOffset, i)
+  }
   // The check runs every half minute, with whatever load there is.
   let start = 0
   for (let tries = 0; start === 0 && tries < 900; tries++) {
@@ -18,7 +23,13 @@ t.test('retention deletes whole segments; what lies below is out of range', asyn
     if (start === 0) await new Promise(resolve => setTimeout(resolve, 100))
   }
   t.ok(start > 30 && start < 60, `the log starts at ${start}`)
-  t.match([...partitionsOf(await fetchFrom(client, [{ topic: 'old', offset: start - 1 }])).values()], [{ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, logStartOffset: start }])
-  t.same((await readAll(client, 'old', 0, start)).map(record => record.offset), Array.from({ length: 60 - start }, (_, i) => start + i))
+  t.match(
+    [...partitionsOf(await fetchFrom(client, [{ topic: 'old', offset: start - 1 }])).values()],
+    [{ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, logStartOffset: start }]
+  )
+  t.same(
+    (await readAll(client, 'old', 0, start)).map(record => record.offset),
+    Array.from({ length: 60 - start }, (_, i) => start + i)
+  )
   t.equal((await append(client, 'old', 0, batchOf(['x']))).baseOffset, 60)
 })

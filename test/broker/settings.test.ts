@@ -21,41 +21,94 @@ const longMax = '9223372036854775807'
 
 type Entry = ResponseToRead<typeof describeConfigs>['results'][number]['configs'][number]
 
-async function settingsOf (client: RawClient, resourceType: number, resourceName: string, keys: readonly string[] | null = null, version = 4): Promise<Record<string, Entry>> {
-  const { results } = await client.call(describeConfigs, version, { resources: [{ resourceType, resourceName, configurationKeys: keys }], includeSynonyms: true, includeDocumentation: true })
+async function settingsOf (
+  client: RawClient,
+  resourceType: number,
+  resourceName: string,
+  keys: readonly string[] | null = null,
+  version = 4
+): Promise<Record<string, Entry>> {
+  const { results } = await client.call(describeConfigs, version, {
+    resources: [{ resourceType, resourceName, configurationKeys: keys }],
+    includeSynonyms: true,
+    includeDocumentation: true
+  })
   if (results[0]!.errorCode !== 0) throw new Error(results[0]!.errorMessage ?? '')
   return Object.fromEntries(results[0]!.configs.map(entry => [entry.name, entry]))
 }
 
-t.test('what a topic\'s log does follows its settings', t => {
+t.test("what a topic's log does follows its settings", t => {
   const config = brokerConfig({ logFlush: 'os', logFlushIntervalMs: 500 })
   const defaults = logConfig(config, {})
-  t.match(defaults, { flush: 'os', retentionMs: 604_800_000, retentionBytes: -1, segmentBytesMax: 2 ** 30, segmentMs: 604_800_000, indexIntervalBytes: 4096 })
-  t.match(logConfig(config, { 'segment.ms': '1000', 'index.interval.bytes': '0' }), { segmentMs: 1000, indexIntervalBytes: 64 })
+  t.match(defaults, {
+    flush: 'os',
+    retentionMs: 604_800_000,
+    retentionBytes: -1,
+    segmentBytesMax: 2 ** 30,
+    segmentMs: 604_800_000,
+    indexIntervalBytes: 4096
+  })
+  t.match(logConfig(config, { 'segment.ms': '1000', 'index.interval.bytes': '0' }), {
+    segmentMs: 1000,
+    indexIntervalBytes: 64
+  })
   t.match(logConfig(config, { 'retention.ms': longMax }), { retentionMs: Number.MAX_SAFE_INTEGER })
-  t.match(logConfig(config, { 'cleanup.policy': '', 'retention.ms': '5', 'retention.bytes': '5' }), { retentionMs: -1, retentionBytes: -1 }, 'nothing is deleted')
+  t.match(logConfig(config, { 'cleanup.policy': '', 'retention.ms': '5', 'retention.bytes': '5' }), {
+    retentionMs: -1,
+    retentionBytes: -1
+  }, 'nothing is deleted')
   t.match(logConfig(config, { 'flush.messages': '1000' }), { flush: 'always' })
   t.match(logConfig(config, { 'flush.ms': '0' }), { flush: 'always' })
   t.match(logConfig(config, { 'flush.ms': '2000' }), { flush: 'interval', flushIntervalMs: 2000 })
   t.match(logConfig(config, { 'flush.ms': longMax, 'flush.messages': longMax }), defaults)
-  t.match(logConfig(config, { 'flush.messages': '1', 'ringmq.flush': 'os' }), { flush: 'os' }, 'our own setting says it all')
+  t.match(
+    logConfig(config, { 'flush.messages': '1', 'ringmq.flush': 'os' }),
+    { flush: 'os' },
+    'our own setting says it all'
+  )
   t.match(logConfig(brokerConfig(), { 'flush.ms': '2000' }), { flush: 'always' }, 'never less than the broker')
-  t.match(logConfig(config, internalConfig(groupsTopic)), { flush: 'always', retentionMs: -1 }, 'what the cluster keeps is on disk, whatever users chose for theirs')
+  t.match(
+    logConfig(config, internalConfig(groupsTopic)),
+    { flush: 'always', retentionMs: -1 },
+    'what the cluster keeps is on disk, whatever users chose for theirs'
+  )
   t.match(logConfig(brokerConfig({ logInternalFlush: 'os' }), internalConfig(groupsTopic)), { flush: 'os' })
-  t.match(logConfig(brokerConfig({ logFlush: 'interval', logFlushIntervalMs: 500 }), { 'flush.ms': '2000' }), { flush: 'interval', flushIntervalMs: 500 })
+  t.match(logConfig(brokerConfig({ logFlush: 'interval', logFlushIntervalMs: 500 }), { 'flush.ms': '2000' }), {
+    flush: 'interval',
+    flushIntervalMs: 500
+  })
   t.end()
 })
 
 t.test('delays: off, and up to 40 days, unless the topic says otherwise', t => {
-  t.match(partitionConfig(brokerConfig(), {}), { delaysByHeaders: false, delayMsMax: 40 * 86_400_000, pendingRowsMax: 1_000_000 })
+  t.match(partitionConfig(brokerConfig(), {}), {
+    delaysByHeaders: false,
+    delayMsMax: 40 * 86_400_000,
+    pendingRowsMax: 1_000_000
+  })
   const settings = { 'ringmq.delay': 'true', 'ringmq.delay.max': '5000', 'ringmq.pending.max': '7' }
   t.match(partitionConfig(brokerConfig(), settings), { delaysByHeaders: true, delayMsMax: 5000, pendingRowsMax: 7 })
   t.end()
 })
 
 t.test('what earlier versions stored means what it meant', t => {
-  const stored = { 'retention.ms': '0x10', 'retention.bytes': '1e9', 'segment.bytes': '70000.0', 'max.message.bytes': ' 2048 ', 'min.insync.replicas': '2', 'ringmq.flush': 'interval', 'cleanup.policy': 'delete' }
-  t.match(partitionConfig(brokerConfig(), stored), { retentionMs: 16, retentionBytes: 1e9, segmentBytesMax: 70_000, batchBytesMax: 2048, minInsyncReplicas: 2, flush: 'interval' })
+  const stored = {
+    'retention.ms': '0x10',
+    'retention.bytes': '1e9',
+    'segment.bytes': '70000.0',
+    'max.message.bytes': ' 2048 ',
+    'min.insync.replicas': '2',
+    'ringmq.flush': 'interval',
+    'cleanup.policy': 'delete'
+  }
+  t.match(partitionConfig(brokerConfig(), stored), {
+    retentionMs: 16,
+    retentionBytes: 1e9,
+    segmentBytesMax: 70_000,
+    batchBytesMax: 2048,
+    minInsyncReplicas: 2,
+    flush: 'interval'
+  })
   t.equal(logConfig(brokerConfig(), { 'retention.ms': '' }).retentionMs, 0)
   t.end()
 })
@@ -63,12 +116,33 @@ t.test('what earlier versions stored means what it meant', t => {
 t.test('only what was set counts as set, and defaults say where they come from', async t => {
   const client = await openClient(t, await openBroker(t, { logSegmentBytes: 2 ** 20, defaultReplicationFactor: 3 }))
   const configs = [{ name: 'retention.ms', value: longMax }, { name: 'cleanup.policy', value: 'delete' }]
-  t.match(await client.call(createTopics, 7, { topics: [{ name: 'history', numPartitions: 1, replicationFactor: 1, configs }] }), { topics: [{ errorCode: 0 }] })
+  t.match(
+    await client.call(createTopics, 7, {
+      topics: [{ name: 'history', numPartitions: 1, replicationFactor: 1, configs }]
+    }),
+    { topics: [{ errorCode: 0 }] }
+  )
   const topic = await settingsOf(client, topicType, 'history')
-  t.strictSame(Object.values(topic).filter(({ configSource }) => configSource === ofTopic).map(({ name, value }) => [name, value]).toSorted(), [['cleanup.policy', 'delete'], ['retention.ms', longMax]])
-  t.strictSame(topic['retention.ms']!.synonyms, [{ name: 'retention.ms', value: longMax, source: ofTopic }, { name: 'log.retention.ms', value: '604800000', source: ofDefault }])
-  t.match(topic['segment.bytes'], { value: '1048576', configSource: ofFile, configType: 3, readOnly: false, documentation: /segment/ })
-  t.strictSame(topic['segment.bytes']!.synonyms, [{ name: 'log.segment.bytes', value: '1048576', source: ofFile }, { name: 'log.segment.bytes', value: '1073741824', source: ofDefault }])
+  t.strictSame(
+    Object.values(topic).filter(({ configSource }) => configSource === ofTopic).map(({ name, value }) => [name, value])
+      .toSorted(),
+    [['cleanup.policy', 'delete'], ['retention.ms', longMax]]
+  )
+  t.strictSame(topic['retention.ms']!.synonyms, [
+    { name: 'retention.ms', value: longMax, source: ofTopic },
+    { name: 'log.retention.ms', value: '604800000', source: ofDefault }
+  ])
+  t.match(topic['segment.bytes'], {
+    value: '1048576',
+    configSource: ofFile,
+    configType: 3,
+    readOnly: false,
+    documentation: /segment/
+  })
+  t.strictSame(topic['segment.bytes']!.synonyms, [
+    { name: 'log.segment.bytes', value: '1048576', source: ofFile },
+    { name: 'log.segment.bytes', value: '1073741824', source: ofDefault }
+  ])
   t.match(topic['segment.ms'], { value: '604800000', configSource: ofDefault, configType: 5 })
   t.match(topic['remote.storage.enable'], { value: 'false', configSource: ofDefault, configType: 1, synonyms: [] })
 
@@ -79,31 +153,65 @@ t.test('only what was set counts as set, and defaults say where they come from',
   t.match(broker['node.id'], { value: '1' })
   t.match(broker['advertised.listeners'], { value: /^PLAINTEXT:\/\/127\.0\.0\.1:\d+$/ })
   // What the first release had.
-  for (const name of ['num.partitions', 'log.flush', 'log.retention.ms', 'log.retention.bytes', 'message.max.bytes', 'socket.request.max.bytes']) t.type(broker[name]?.value, 'string', name)
+  for (const name of [
+    'num.partitions',
+    'log.flush',
+    'log.retention.ms',
+    'log.retention.bytes',
+    'message.max.bytes',
+    'socket.request.max.bytes'
+  ]) t.type(broker[name]?.value, 'string', name)
   t.strictSame(await settingsOf(client, brokerType, ''), {}, 'nothing is set for all brokers while they run')
   t.strictSame(Object.keys(await settingsOf(client, topicType, 'history', ['segment.ms', 'no.such'])), ['segment.ms'])
-  t.strictSame(Object.keys(await settingsOf(client, topicType, 'history', [])), Object.keys(topic), 'no keys are all keys')
-  t.match((await settingsOf(client, topicType, 'history', null, 1))['retention.ms'], { value: longMax, configType: 0, documentation: null })
+  t.strictSame(
+    Object.keys(await settingsOf(client, topicType, 'history', [])),
+    Object.keys(topic),
+    'no keys are all keys'
+  )
+  t.match((await settingsOf(client, topicType, 'history', null, 1))['retention.ms'], {
+    value: longMax,
+    configType: 0,
+    documentation: null
+  })
 })
 
 t.test('a topic is told its settings when it is made', async t => {
   const client = await openClient(t, await openBroker(t))
   const create = async (configs: Array<{ name: string, value: string | null }>) =>
-    (await client.call(createTopics, 7, { topics: [{ name: 'a', numPartitions: 1, replicationFactor: 1, configs }], validateOnly: true })).topics[0]!
+    (await client.call(createTopics, 7, {
+      topics: [{ name: 'a', numPartitions: 1, replicationFactor: 1, configs }],
+      validateOnly: true
+    })).topics[0]!
   const { configs } = await create([{ name: 'retention.ms', value: '+5' }])
-  t.match(configs!.filter(({ configSource }) => configSource !== ofDefault), [{ name: 'retention.ms', value: '5', configSource: ofTopic }])
+  t.match(configs!.filter(({ configSource }) => configSource !== ofDefault), [{
+    name: 'retention.ms',
+    value: '5',
+    configSource: ofTopic
+  }])
   t.equal((await create([{ name: 'retention.ms', value: null }])).errorCode, ErrorCode.INVALID_CONFIG)
 })
 
 t.test('settings that change outlive a restart', async t => {
   const dataDir = await temporaryFolder(t)
-  const change = async (t: Test, client: RawClient, ...configs: Array<[name: string, configOperation: number, value: string | null]>): Promise<void> => {
+  const change = async (
+    t: Test,
+    client: RawClient,
+    ...configs: Array<[name: string, configOperation: number, value: string | null]>
+  ): Promise<void> => {
     const { resources } = await client.call(incrementalAlterConfigs, 1, {
-      resources: [{ resourceType: topicType, resourceName: 'a', configs: configs.map(([name, configOperation, value]) => ({ name, configOperation, value })) }], validateOnly: false
+      resources: [{
+        resourceType: topicType,
+        resourceName: 'a',
+        configs: configs.map(([name, configOperation, value]) => ({ name, configOperation, value }))
+      }],
+      validateOnly: false
     })
     t.match(resources, [{ errorCode: 0 }])
   }
-  const own = async (client: RawClient): Promise<unknown> => Object.values(await settingsOf(client, topicType, 'a')).filter(({ configSource }) => configSource === ofTopic).map(({ name, value }) => [name, value])
+  const own = async (client: RawClient): Promise<unknown> =>
+    Object.values(await settingsOf(client, topicType, 'a')).filter(({ configSource }) => configSource === ofTopic).map((
+      { name, value }
+    ) => [name, value])
   const throttled = 'leader.replication.throttled.replicas'
   const first = await openBroker(t, { dataDir, threads: 1 })
   const client = await openClient(t, first)
@@ -128,5 +236,9 @@ t.test('ListConfigResources names topics and brokers', async t => {
   t.strictSame(await list(brokerType), [0, '4 1'])
   t.strictSame(await list(8, 16, 32), [0])
   t.strictSame(await list(topicType, 99), [ErrorCode.UNSUPPORTED_VERSION])
-  t.match(await client.call(listConfigResources, 0, {}), { errorCode: 0, configResources: [] }, 'version 0 asks for client metrics alone')
+  t.match(
+    await client.call(listConfigResources, 0, {}),
+    { errorCode: 0, configResources: [] },
+    'version 0 asks for client metrics alone'
+  )
 })

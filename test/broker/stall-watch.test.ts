@@ -3,13 +3,24 @@ import t from 'tap'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import { loadBytesPerCheck, type Service, stalledChecksMin, StallWatch } from '../../src/broker/stall-watch.ts'
 
-interface Facts { role: string, isServing: boolean, appliedEnd: number, logEndOffset: number, bytes: number }
+interface Facts {
+  role: string
+  isServing: boolean
+  appliedEnd: number
+  logEndOffset: number
+  bytes: number
+}
 
 /** Returns the first check that finds it stalled, or -1. */
 function stalledAt (factsAt: (check: number) => Partial<Facts>): number {
   const watch = new StallWatch(silentLogger)
   const facts: Facts = { role: 'leader', isServing: true, appliedEnd: 5, logEndOffset: 5, bytes: 0 }
-  const replica = { get role () { return facts.role }, log: facts } as unknown as Service['replica']
+  const replica = {
+    get role () {
+      return facts.role
+    },
+    log: facts
+  } as unknown as Service['replica']
   watch.add({ replica, topic: 'a', partition: 0, isServing: () => facts.isServing, appliedEnd: () => facts.appliedEnd })
   for (let check = 0; check < 10 * stalledChecksMin; check++) {
     Object.assign(facts, factsAt(check))

@@ -23,10 +23,19 @@ t.setTimeout(600_000)
 const threads = 2
 const topic = 'orders'
 
-interface Found { readonly brokers: ResponseToRead<typeof metadata>['brokers'], readonly leaders: readonly number[] }
+interface Found {
+  readonly brokers: ResponseToRead<typeof metadata>['brokers']
+  readonly leaders: readonly number[]
+}
 
 async function open (t: Test, options: object = {}): Promise<Broker> {
-  return await openBroker(t, { dataDir: await temporaryFolder(t), threads, threadAddresses: true, logFlush: 'os', ...options })
+  return await openBroker(t, {
+    dataDir: await temporaryFolder(t),
+    threads,
+    threadAddresses: true,
+    logFlush: 'os',
+    ...options
+  })
 }
 
 /** Where clients go, once all partitions have leaders. */
@@ -62,9 +71,17 @@ t.test('each partition is led by the thread that runs it, and only there', async
   for (const [partition, leader] of found.leaders.entries()) {
     const [right, wrong] = leader === 1_000_001 ? [first, second] : [second, first]
     t.match(await append(right, topic, partition, batchOf(['a'])), { errorCode: ErrorCode.NONE, baseOffset: 0 })
-    t.match(await append(wrong, topic, partition, batchOf(['b'])), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, baseOffset: -1 })
-    t.match(fetched(await fetchFrom(wrong, [{ topic, partition, offset: 0 }])), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
-    t.match(fetched(await fetchFrom(right, [{ topic, partition, offset: 0 }])), { errorCode: ErrorCode.NONE, highWatermark: 1 })
+    t.match(await append(wrong, topic, partition, batchOf(['b'])), {
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      baseOffset: -1
+    })
+    t.match(fetched(await fetchFrom(wrong, [{ topic, partition, offset: 0 }])), {
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER
+    })
+    t.match(fetched(await fetchFrom(right, [{ topic, partition, offset: 0 }])), {
+      errorCode: ErrorCode.NONE,
+      highWatermark: 1
+    })
     // The broker's own address serves all of them, as it does without the setting.
     t.match(await append(client, topic, partition, batchOf(['c'])), { errorCode: ErrorCode.NONE, baseOffset: 1 })
   }
@@ -72,8 +89,15 @@ t.test('each partition is led by the thread that runs it, and only there', async
   // Clients that say what they are get the right thread with the refusal.
   await second.call(apiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
   const partition = found.leaders.indexOf(1_000_001)
-  const { topics, nodeEndpoints } = await second.call(produce, 13, { acks: -1, timeoutMs: 30_000, topics: [{ topicId, partitions: [{ index: partition, records: batchOf(['d']) }] }] })
-  t.match(topics[0]!.partitions[0], { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 1_000_001 } })
+  const { topics, nodeEndpoints } = await second.call(produce, 13, {
+    acks: -1,
+    timeoutMs: 30_000,
+    topics: [{ topicId, partitions: [{ index: partition, records: batchOf(['d']) }] }]
+  })
+  t.match(topics[0]!.partitions[0], {
+    errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    currentLeader: { leaderId: 1_000_001 }
+  })
   const { host, port } = found.brokers[1]!
   t.match(nodeEndpoints, [{ nodeId: 1_000_001, host, port }])
 })
@@ -85,8 +109,14 @@ t.test('tools see one broker, which holds the replicas and coordinates the group
   const found = await find(client)
   const { brokers } = await client.call(describeCluster, 1, {})
   t.same(brokers.map(({ brokerId }) => brokerId), [1])
-  const { topics } = await client.call(describeTopicPartitions, 0, { topics: [{ name: topic }], responsePartitionLimit: 10 })
-  t.match(topics[0]!.partitions, [{ leaderId: 1, replicaNodes: [1], isrNodes: [1] }, { leaderId: 1, replicaNodes: [1], isrNodes: [1] }])
+  const { topics } = await client.call(describeTopicPartitions, 0, {
+    topics: [{ name: topic }],
+    responsePartitionLimit: 10
+  })
+  t.match(topics[0]!.partitions, [
+    { leaderId: 1, replicaNodes: [1], isrNodes: [1] },
+    { leaderId: 1, replicaNodes: [1], isrNodes: [1] }
+  ])
 
   const user = new RingMQ({ brokers: [broker.address] })
   t.teardown(async () => await user.close())
@@ -102,16 +132,24 @@ t.test('tools see one broker, which holds the replicas and coordinates the group
   t.same(values.sort(), ['a', 'b', 'c', 'd'])
 
   const thread = await connectTo(t, found, 2_000_001)
-  const groupsOf = async (client: RawClient): Promise<string[]> => (await client.call(listGroups, 5, {})).groups.map(({ groupId }) => groupId)
+  const groupsOf = async (client: RawClient): Promise<string[]> =>
+    (await client.call(listGroups, 5, {})).groups.map(({ groupId }) => groupId)
   t.same([await groupsOf(client), await groupsOf(thread)], [['mails'], []])
   // A tool that asks each broker of the metadata for its settings gets them.
-  const { results } = await thread.call(describeConfigs, 4, { resources: [{ resourceType: 4, resourceName: '2000001', configurationKeys: null }] })
+  const { results } = await thread.call(describeConfigs, 4, {
+    resources: [{ resourceType: 4, resourceName: '2000001', configurationKeys: null }]
+  })
   t.equal(results[0]!.errorCode, ErrorCode.NONE)
   t.ok(results[0]!.configs.length > 10)
 })
 
 t.test('in a cluster, every broker names the same threads', async t => {
-  const brokers = await Brokers.three(t, { threads, threadAddresses: true, logFlush: 'os', defaultReplicationFactor: 3 })
+  const brokers = await Brokers.three(t, {
+    threads,
+    threadAddresses: true,
+    logFlush: 'os',
+    defaultReplicationFactor: 3
+  })
   // One that has none itself names those of the others.
   await brokers.stop(2)
   await brokers.start(2, 'b2', { threadAddresses: false })
@@ -125,15 +163,24 @@ t.test('in a cluster, every broker names the same threads', async t => {
     return all.every(found => found.brokers.length === 7 && isDeepStrictEqual(found, all[0]))
   }, 'they agree')
   for (const [partition, leader] of all[0]!.leaders.entries()) {
-    t.match(await append(await connectTo(t, all[0]!, leader), topic, partition, batchOf(['a'])), { errorCode: ErrorCode.NONE, baseOffset: 0 })
+    t.match(await append(await connectTo(t, all[0]!, leader), topic, partition, batchOf(['a'])), {
+      errorCode: ErrorCode.NONE,
+      baseOffset: 0
+    })
   }
 })
 
 t.test('ports that cannot be had are refused by name', async t => {
   const port = await freePorts(threads)
   const start = async (options: object): Promise<Broker> => await open(t, { threadPort: port, ...options })
-  await t.rejects(start({ jobsPort: port + 1 }), { message: `the threads need the ports ${port} to ${port + 1}, but not ${port + 1}, as jobs_port has it; choose others with thread_port` })
-  await t.rejects(start({ threadPort: 0, advertisedPort: 65_535 }), { message: /behind port 65535, and the last port is 65535/ })
+  await t.rejects(start({ jobsPort: port + 1 }), {
+    message: `the threads need the ports ${port} to ${port + 1}, but not ${
+      port + 1
+    }, as jobs_port has it; choose others with thread_port`
+  })
+  await t.rejects(start({ threadPort: 0, advertisedPort: 65_535 }), {
+    message: /behind port 65535, and the last port is 65535/
+  })
   await t.rejects(start({ threadPort: 65_535 }), { message: /the last port is 65535/ })
   await start({})
   await t.rejects(start({}), { code: 'EADDRINUSE', port })

@@ -27,7 +27,9 @@ t.test('deduplication that was switched on later remembers its messages across t
     client.close()
     client = await openClient(t, broker)
     for (let round = 0; round < 40; round++) {
-      await Promise.all(Array.from({ length: 50 }, async () => await fetchFrom(client, [{ topic: 'orders', partition: 0, offset: 0 }])))
+      await Promise.all(
+        Array.from({ length: 50 }, async () => await fetchFrom(client, [{ topic: 'orders', partition: 0, offset: 0 }]))
+      )
     }
     const page = await (await fetch(`http://${broker.address}/metrics`)).text()
     return /^ringmq_partition_moves_total [1-9]/m.test(page)

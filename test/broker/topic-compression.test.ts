@@ -6,7 +6,15 @@ import { seededChance } from '../../src/base/prng.ts'
 import { batchCompressor, compressionDefaults } from '../../src/broker/topic-compression.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
-import { BatchFault, baseSequenceOf, batchHeaderBytes, codecOf, producerIdOf, recordCountOf, validateBatch } from '../../src/record/record-batch.ts'
+import {
+  BatchFault,
+  baseSequenceOf,
+  batchHeaderBytes,
+  codecOf,
+  producerIdOf,
+  recordCountOf,
+  validateBatch
+} from '../../src/record/record-batch.ts'
 import { Codec, decompress } from '../../src/record/compression.ts'
 import { buildBatch, readRecords } from '../../src/record/records.ts'
 import { openBroker, openClient } from './kit.ts'
@@ -17,7 +25,8 @@ t.setTimeout(600_000)
 
 const values = Array.from({ length: 50 }, (_, i) => `message ${i} ${'of many alike '.repeat(5)}`)
 const textOf = (batch: Uint8Array): string[] =>
-  [...readRecords(decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), 1 << 20), recordCountOf(batch, 0))].map(({ value }) => Buffer.from(value!).toString())
+  [...readRecords(decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), 1 << 20), recordCountOf(batch, 0))]
+    .map(({ value }) => Buffer.from(value!).toString())
 
 t.test('a batch is compressed and is otherwise the same', async t => {
   const compress = batchCompressor(1000, () => 0)
@@ -41,7 +50,9 @@ t.test('what gains nothing, or is no sound batch, stays as it came', async t => 
   const small = batchOf(['a'.repeat(500)])
   const damaged = Uint8Array.from(batchOf(values))
   damaged[100]! ^= 1
-  for (const batch of [random, small, damaged, new Uint8Array(2000), new Uint8Array(0)]) t.equal(compress(batch, 'zstd'), batch)
+  for (const batch of [random, small, damaged, new Uint8Array(2000), new Uint8Array(0)]) {
+    t.equal(compress(batch, 'zstd'), batch)
+  }
   t.not(batchCompressor(0, () => 0)(small, 'zstd'), small, 'the threshold decides')
 })
 
@@ -55,10 +66,15 @@ t.test('a thread compresses so much in a turn, and goes on in the next one', asy
   t.ok(isCompressed())
 })
 
-t.test('new topics of clients begin with the broker\'s codec', async t => {
+t.test("new topics of clients begin with the broker's codec", async t => {
   t.same(compressionDefaults(brokerConfig()), {})
-  t.same(compressionDefaults(brokerConfig({ compressionEnabled: true, compressionType: 'zlib' })), { 'compression.type': 'gzip' })
-  const client = await openClient(t, await openBroker(t, { compressionEnabled: true, compressionType: 'zstd', compressionThresholdBytes: 1000 }))
+  t.same(compressionDefaults(brokerConfig({ compressionEnabled: true, compressionType: 'zlib' })), {
+    'compression.type': 'gzip'
+  })
+  const client = await openClient(
+    t,
+    await openBroker(t, { compressionEnabled: true, compressionType: 'zstd', compressionThresholdBytes: 1000 })
+  )
   const codecs = async (topic: string): Promise<number[]> => {
     await append(client, topic, 0, batchOf(values))
     await append(client, topic, 0, batchOf(['small']))
@@ -97,6 +113,8 @@ t.test('other clients write and read such topics', async t => {
 })
 
 async function typeOf (client: RawClient, topic: string): Promise<string | null> {
-  const { results } = await client.call(describeConfigs, 4, { resources: [{ resourceType: 2, resourceName: topic, configurationKeys: ['compression.type'] }] })
+  const { results } = await client.call(describeConfigs, 4, {
+    resources: [{ resourceType: 2, resourceName: topic, configurationKeys: ['compression.type'] }]
+  })
   return results[0]!.configs[0]!.value
 }

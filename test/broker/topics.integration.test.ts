@@ -17,11 +17,31 @@ t.test('offsets: start, end, newest, by time', async t => {
   for (const options of [{}, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' }]) {
     const client = await openClient(t, await openBroker(t, options))
     await createTopic(client, 'orders')
-    for (const special of [-1, -2, -4]) t.match(await offsetAt(client, 'orders', special), { errorCode: 0, offset: 0, timestamp: -1 }, `${special} of an empty partition`)
-    for (const special of [-3, -5, 0, 5]) t.match(await offsetAt(client, 'orders', special), { errorCode: 0, offset: -1, timestamp: -1 }, `${special} of an empty partition`)
+    for (const special of [-1, -2, -4]) {
+      t.match(
+        await offsetAt(client, 'orders', special),
+        { errorCode: 0, offset: 0, timestamp: -1 },
+        `${special} of an empty partition`
+      )
+    }
+    for (const special of [-3, -5, 0, 5]) {
+      t.match(
+        await offsetAt(client, 'orders', special),
+        { errorCode: 0, offset: -1, timestamp: -1 },
+        `${special} of an empty partition`
+      )
+    }
     const times = [[1000, 1010], [1005], [3000, 2000], [2500]]
     for (const records of times) {
-      await append(client, 'orders', 0, batchOf([], { timestamp: records[0]!, records: records.map(time => ({ value: `${time}`, timestampDelta: time - records[0]! })) }))
+      await append(
+        client,
+        'orders',
+        0,
+        batchOf([], {
+          timestamp: records[0]!,
+          records: records.map(time => ({ value: `${time}`, timestampDelta: time - records[0]! }))
+        })
+      )
     }
     const all = times.flat()
     t.match(await offsetAt(client, 'orders', -1), { offset: all.length })
@@ -31,11 +51,20 @@ t.test('offsets: start, end, newest, by time', async t => {
     t.match(await offsetAt(client, 'orders', -3), { offset: 3, timestamp: 3000 })
     for (const time of [0, 1000, 1001, 1006, 1010, 1011, 2000, 2001, 2500, 2501, 3000, 3001, Number.MAX_SAFE_INTEGER]) {
       const expected = all.findIndex(stored => stored >= time)
-      t.match(await offsetAt(client, 'orders', time), { errorCode: 0, offset: expected, timestamp: expected < 0 ? -1 : all[expected] }, `first at or after ${time}`)
+      t.match(await offsetAt(client, 'orders', time), {
+        errorCode: 0,
+        offset: expected,
+        timestamp: expected < 0 ? -1 : all[expected]
+      }, `first at or after ${time}`)
     }
-    t.match(await offsetAt(client, 'orders', -1, { partition: 1 }), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, offset: -1 })
+    t.match(await offsetAt(client, 'orders', -1, { partition: 1 }), {
+      errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      offset: -1
+    })
     t.match(await offsetAt(client, 'none', -1), { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, offset: -1 })
-    for (let version = 1; version <= 11; version++) t.match(await offsetAt(client, 'orders', -1, { version }), { offset: all.length }, `version ${version}`)
+    for (let version = 1; version <= 11; version++) {
+      t.match(await offsetAt(client, 'orders', -1, { version }), { offset: all.length }, `version ${version}`)
+    }
   }
 })
 
@@ -48,29 +77,73 @@ t.test('a topic is made when a client first asks, where that is allowed', async 
     }
     t.same(await ask('orders', false), [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 0])
     t.same(await ask('orders', true), autoCreateTopics ? [0, 3] : [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 0])
-    t.equal((await append(client, 'orders', 2, batchOf(['x']))).errorCode, autoCreateTopics ? 0 : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    for (const name of ['', '.', '..', 'a/b', 'a b', 'ä', 'x'.repeat(250), '../../etc']) t.same(await ask(name, true), [ErrorCode.INVALID_TOPIC_EXCEPTION, 0], JSON.stringify(name))
+    t.equal(
+      (await append(client, 'orders', 2, batchOf(['x']))).errorCode,
+      autoCreateTopics ? 0 : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    )
+    for (const name of ['', '.', '..', 'a/b', 'a b', 'ä', 'x'.repeat(250), '../../etc']) {
+      t.same(await ask(name, true), [ErrorCode.INVALID_TOPIC_EXCEPTION, 0], JSON.stringify(name))
+    }
   }
 })
 
 t.test('topics that cannot be made', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'there')
-  const refused = async (topic: { name: string, numPartitions?: number, replicationFactor?: number, assignments?: Array<{ partitionIndex: number, brokerIds: number[] }>, configs?: Array<{ name: string, value: string }> }): Promise<number> => {
-    const { topics } = await client.call(createTopics, 7, { topics: [{ numPartitions: 1, replicationFactor: 1, ...topic }], timeoutMs: 10_000 })
+  const refused = async (
+    topic: {
+      name: string
+      numPartitions?: number
+      replicationFactor?: number
+      assignments?: Array<{ partitionIndex: number, brokerIds: number[] }>
+      configs?: Array<{ name: string, value: string }>
+    }
+  ): Promise<number> => {
+    const { topics } = await client.call(createTopics, 7, {
+      topics: [{ numPartitions: 1, replicationFactor: 1, ...topic }],
+      timeoutMs: 10_000
+    })
     return topics[0]!.errorCode
   }
   t.equal(await refused({ name: 'there' }), ErrorCode.TOPIC_ALREADY_EXISTS)
-  for (const name of ['', '.', '..', 'a/b', 'x'.repeat(250), 'x'.repeat(32_767)]) t.equal(await refused({ name }), ErrorCode.INVALID_TOPIC_EXCEPTION)
-  for (const numPartitions of [0, -2, 0x7fffffff]) t.equal(await refused({ name: 'x', numPartitions }), ErrorCode.INVALID_PARTITIONS)
-  for (const replicationFactor of [0, 2, -2, 32767]) t.equal(await refused({ name: 'x', replicationFactor }), ErrorCode.INVALID_REPLICATION_FACTOR)
+  for (const name of ['', '.', '..', 'a/b', 'x'.repeat(250), 'x'.repeat(32_767)]) {
+    t.equal(await refused({ name }), ErrorCode.INVALID_TOPIC_EXCEPTION)
+  }
+  for (const numPartitions of [0, -2, 0x7fffffff]) {
+    t.equal(await refused({ name: 'x', numPartitions }), ErrorCode.INVALID_PARTITIONS)
+  }
+  for (const replicationFactor of [0, 2, -2, 32767]) {
+    t.equal(await refused({ name: 'x', replicationFactor }), ErrorCode.INVALID_REPLICATION_FACTOR)
+  }
   t.equal(await refused({ name: 'x', configs: [{ name: 'no.such', value: '1' }] }), ErrorCode.INVALID_CONFIG)
-  t.equal(await refused({ name: 'x', configs: [{ name: 'y'.repeat(32_767), value: 'z'.repeat(32_767) }] }), ErrorCode.INVALID_CONFIG, 'a message that would be longer than the protocol can say')
+  t.equal(
+    await refused({ name: 'x', configs: [{ name: 'y'.repeat(32_767), value: 'z'.repeat(32_767) }] }),
+    ErrorCode.INVALID_CONFIG,
+    'a message that would be longer than the protocol can say'
+  )
   t.equal(await refused({ name: 'x', configs: [{ name: 'retention.ms', value: 'soon' }] }), ErrorCode.INVALID_CONFIG)
-  t.equal(await refused({ name: 'x', numPartitions: -1, replicationFactor: -1, assignments: Array.from({ length: 200_000 }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [1] })) }), ErrorCode.INVALID_PARTITIONS)
-  const twice = await client.call(createTopics, 7, { topics: ['a', 'a', 'b'].map(name => ({ name, numPartitions: 1, replicationFactor: 1 })), timeoutMs: 10_000 })
-  t.same(twice.topics.map(({ name, errorCode }) => [name, errorCode]).toSorted(), [['a', ErrorCode.INVALID_REQUEST], ['b', 0]])
-  const tried = await client.call(createTopics, 7, { topics: [{ name: 'only-tried', numPartitions: 2, replicationFactor: 1 }], timeoutMs: 10_000, validateOnly: true })
+  t.equal(
+    await refused({
+      name: 'x',
+      numPartitions: -1,
+      replicationFactor: -1,
+      assignments: Array.from({ length: 200_000 }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [1] }))
+    }),
+    ErrorCode.INVALID_PARTITIONS
+  )
+  const twice = await client.call(createTopics, 7, {
+    topics: ['a', 'a', 'b'].map(name => ({ name, numPartitions: 1, replicationFactor: 1 })),
+    timeoutMs: 10_000
+  })
+  t.same(twice.topics.map(({ name, errorCode }) => [name, errorCode]).toSorted(), [
+    ['a', ErrorCode.INVALID_REQUEST],
+    ['b', 0]
+  ])
+  const tried = await client.call(createTopics, 7, {
+    topics: [{ name: 'only-tried', numPartitions: 2, replicationFactor: 1 }],
+    timeoutMs: 10_000,
+    validateOnly: true
+  })
   t.equal(tried.topics[0]!.errorCode, 0)
   t.equal(await deleteTopic(client, 'only-tried'), ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 })
@@ -81,7 +154,9 @@ t.test('a setting by the name of a prototype is unknown, on every thread', async
   // Several connections, so that some are not on the controller's thread.
   for (let i = 0; i < 8; i++) {
     const client = await openClient(t, broker)
-    const { topics } = await client.call(createTopics, 7, { topics: [{ name: 'proto', numPartitions: 1, replicationFactor: 1, configs: [{ name: '__proto__', value: 'x' }] }] })
+    const { topics } = await client.call(createTopics, 7, {
+      topics: [{ name: 'proto', numPartitions: 1, replicationFactor: 1, configs: [{ name: '__proto__', value: 'x' }] }]
+    })
     t.equal(topics[0]!.errorCode, ErrorCode.INVALID_CONFIG)
   }
 })
@@ -90,7 +165,9 @@ t.test('names that are longer or stranger than an answer can say', async t => {
   const broker = await openBroker(t)
   const client = await openClient(t, broker)
   for (const version of [1, 4]) {
-    const { results } = await client.call(describeConfigs, version, { resources: [{ resourceType: 2, resourceName: 'x'.repeat(32_767), configurationKeys: null }] })
+    const { results } = await client.call(describeConfigs, version, {
+      resources: [{ resourceType: 2, resourceName: 'x'.repeat(32_767), configurationKeys: null }]
+    })
     t.equal(results[0]!.errorCode, ErrorCode.INVALID_TOPIC_EXCEPTION)
   }
   // Each byte that is no UTF-8 becomes a character of three.
@@ -115,7 +192,11 @@ t.test('what nobody speaks', async t => {
   const answered = new Promise<Buffer>(resolve => newer.socket.once('data', resolve))
   newer.socket.write(question)
   const frame = await answered
-  t.same([frame.readInt32BE(4), frame.readInt16BE(8)], [77, ErrorCode.UNSUPPORTED_VERSION], 'in version 0, with the list')
+  t.same(
+    [frame.readInt32BE(4), frame.readInt16BE(8)],
+    [77, ErrorCode.UNSUPPORTED_VERSION],
+    'in version 0, with the list'
+  )
   for (const [key, version] of [[999, 0], [-1, 0], [3, 99], [3, -1], [7, 0]] as const) {
     const client = await openClient(t, broker)
     const frame = requestFrame(metadata, 1, { topics: [] })
@@ -142,9 +223,14 @@ t.test('pages on the same port', async t => {
   t.equal(found, 200)
   t.match(metrics, /^ringmq_appended_records_total\S* 6$/m, 'counts of all threads together')
   // Measured once a second.
-  await until(async () => /^ringmq_log_bytes [1-9]/m.test((await page('/metrics'))[1]), 'the metrics say what the logs hold')
+  await until(
+    async () => /^ringmq_log_bytes [1-9]/m.test((await page('/metrics'))[1]),
+    'the metrics say what the logs hold'
+  )
   const [, status] = await page('/cluster/status')
-  t.match(JSON.parse(status), { topics: [{ name: 'orders', id: topicId, partitions: [{ index: 0, leader: 1 }, { index: 1, leader: 1 }] }] })
+  t.match(JSON.parse(status), {
+    topics: [{ name: 'orders', id: topicId, partitions: [{ index: 0, leader: 1 }, { index: 1, leader: 1 }] }]
+  })
   t.equal((await page('/nothing'))[0], 404)
   t.equal((await page('/health', 'POST'))[0], 405)
   t.match(await append(client, 'orders', 0, batchOf(['c'])), { errorCode: 0 })

@@ -7,7 +7,11 @@ import { openBroker } from './kit.ts'
 t.setTimeout(300_000)
 
 function clientOf ({ address }: Broker): Kafka {
-  return new kafkajs.Kafka({ brokers: [address], logLevel: kafkajs.logLevel.NOTHING, retry: { initialRetryTime: 50, retries: 20 } })
+  return new kafkajs.Kafka({
+    brokers: [address],
+    logLevel: kafkajs.logLevel.NOTHING,
+    retry: { initialRetryTime: 50, retries: 20 }
+  })
 }
 
 t.test('what is committed is read, and nothing else', async t => {
@@ -20,7 +24,10 @@ t.test('what is committed is read, and nothing else', async t => {
   await producer.connect()
   for (const [round, commits] of [true, false, true, false, true].entries()) {
     const transaction = await producer.transaction()
-    await transaction.send({ topic: 'in', messages: Array.from({ length: 6 }, (_, i) => ({ partition: i % 3, value: `${round}-${i}` })) })
+    await transaction.send({
+      topic: 'in',
+      messages: Array.from({ length: 6 }, (_, i) => ({ partition: i % 3, value: `${round}-${i}` }))
+    })
     await (commits ? transaction.commit() : transaction.abort())
   }
   const consumer = kafka.consumer({ groupId: 'g', readUncommitted: false })
@@ -49,9 +56,14 @@ t.test('the first offsets that are ever committed may be those of a transaction'
   const producer = kafka.producer({ transactionalId: 'first', maxInFlightRequests: 1, idempotent: true })
   await producer.connect()
   const transaction = await producer.transaction()
-  await transaction.sendOffsets({ consumerGroupId: 'new', topics: [{ topic: 'in', partitions: [{ partition: 0, offset: '7' }] }] })
+  await transaction.sendOffsets({
+    consumerGroupId: 'new',
+    topics: [{ topic: 'in', partitions: [{ partition: 0, offset: '7' }] }]
+  })
   await transaction.commit()
-  t.match(await admin.fetchOffsets({ groupId: 'new', topics: ['in'] }), [{ partitions: [{ partition: 0, offset: '7' }] }])
+  t.match(await admin.fetchOffsets({ groupId: 'new', topics: ['in'] }), [{
+    partitions: [{ partition: 0, offset: '7' }]
+  }])
   await producer.disconnect()
   await admin.disconnect()
 })

@@ -3,14 +3,28 @@ import { type FileKind, normalizeArguments } from '../../src/cli/arguments.ts'
 
 const commands = new Set(['broker', 'create-topic', 'list-topics', 'produce', 'consume', 'cluster', 'help'])
 const known = {
-  withValue: new Set(['topic', 'message', 'partition', 'offset', 'count', 'broker', 'config', 'log', 'node-id', 'bind-port', 'data-dir']),
+  withValue: new Set([
+    'topic',
+    'message',
+    'partition',
+    'offset',
+    'count',
+    'broker',
+    'config',
+    'log',
+    'node-id',
+    'bind-port',
+    'data-dir'
+  ]),
   switches: new Set(['follow', 'json', 'enable-follower-read']),
   bare: new Set(['id', 'json']),
   brokerOnly: new Set(['node-id', 'bind-port', 'data-dir', 'enable-follower-read']),
   groups: new Map([['cluster', new Set(['status', 'move'])]])
 }
-const fileKind = (path: string): FileKind => path.includes('client') ? { kind: 'client', command: 'produce' } : { kind: 'broker' }
-const normalize = (line: string): string => normalizeArguments(line.split(' ').filter(part => part !== ''), commands, known, fileKind).join(' ')
+const fileKind = (path: string): FileKind =>
+  path.includes('client') ? { kind: 'client', command: 'produce' } : { kind: 'broker' }
+const normalize = (line: string): string =>
+  normalizeArguments(line.split(' ').filter(part => part !== ''), commands, known, fileKind).join(' ')
 
 t.test('spellings', async t => {
   const same: ReadonlyArray<[given: string, meant: string]> = [
@@ -45,5 +59,9 @@ t.test('spellings', async t => {
 })
 
 t.test('values keep every character', async t => {
-  t.same(normalizeArguments(['produce', '-message=a=b\n c', '--topic', ''], commands, known, fileKind), ['produce', '--message=a=b\n c', '--topic='])
+  t.same(normalizeArguments(['produce', '-message=a=b\n c', '--topic', ''], commands, known, fileKind), [
+    'produce',
+    '--message=a=b\n c',
+    '--topic='
+  ])
 })

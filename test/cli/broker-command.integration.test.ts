@@ -15,8 +15,14 @@ t.test('starts, serves, stops at SIGTERM, and finds everything again', async t =
   const dir = join(t.testdir(), 'data')
   const first = startRingmq(['broker', ...quiet, '--data-dir', dir, '--log-flush', 'os'])
   const banner = await first.until(/consume --topic demo.*\n/)
-  t.match(banner, /^RingMQ \d+\.\d+\.\d+ is ready on 127\.0\.0\.1:\d+\n {2}data +\S+data\n {2}flush +os\n {2}threads +1\n/)
-  t.match(await ringmq(['produce', '--topic', 'kept', '--message', 'safe', '--count', '3', '--broker', address(banner)]), { code: 0 })
+  t.match(
+    banner,
+    /^RingMQ \d+\.\d+\.\d+ is ready on 127\.0\.0\.1:\d+\n {2}data +\S+data\n {2}flush +os\n {2}threads +1\n/
+  )
+  t.match(
+    await ringmq(['produce', '--topic', 'kept', '--message', 'safe', '--count', '3', '--broker', address(banner)]),
+    { code: 0 }
+  )
 
   const second = await ringmq(['broker', ...quiet, '--data-dir', dir])
   t.equal(second.code, 1)
@@ -26,7 +32,10 @@ t.test('starts, serves, stops at SIGTERM, and finds everything again', async t =
   t.equal(first.stderr(), '')
   const third = startRingmq([...quiet, '-data-dir', dir])
   const back = await third.until(/consume --topic demo.*\n/)
-  t.equal((await ringmq(['consume', '--topic', 'kept', '--broker', address(back)])).stdout.toString(), 'safe\nsafe\nsafe\n')
+  t.equal(
+    (await ringmq(['consume', '--topic', 'kept', '--broker', address(back)])).stdout.toString(),
+    'safe\nsafe\nsafe\n'
+  )
   t.equal(await third.end('SIGINT'), 0)
 })
 
@@ -46,7 +55,19 @@ t.test('a signal ends a start, also that of the first process in a container', a
   const addresses = [await freePort(), (other.address() as { port: number }).port].map(port => `127.0.0.1:${port}`)
   t.teardown(() => other.close())
   const dir = join(t.testdir(), 'data')
-  const broker = startRingmq(['broker', '--threads', '1', '--bind-port', '0', '--data-dir', dir, '--raft-addr', addresses[0]!, '--discovery-endpoints', addresses.join()])
+  const broker = startRingmq([
+    'broker',
+    '--threads',
+    '1',
+    '--bind-port',
+    '0',
+    '--data-dir',
+    dir,
+    '--raft-addr',
+    addresses[0]!,
+    '--discovery-endpoints',
+    addresses.join()
+  ])
   while (!broker.stderr().includes('RingMQ starts')) await once(broker.child.stderr!, 'data')
   // Not the signal itself: that process gets only signals for which it has a listener.
   t.equal(await broker.end('SIGTERM'), 143)
@@ -70,7 +91,13 @@ t.test('a port in use is one clear line', async t => {
   await once(other, 'listening')
   t.teardown(() => other.close())
   const { port } = other.address() as { port: number }
-  const { code, stderr } = await ringmq(['broker', '--data-dir', join(t.testdir(), 'data'), '--bind-port', String(port)])
+  const { code, stderr } = await ringmq([
+    'broker',
+    '--data-dir',
+    join(t.testdir(), 'data'),
+    '--bind-port',
+    String(port)
+  ])
   t.equal(code, 1)
   t.match(stderr, new RegExp(`^ringmq: cannot start: .*${port}.*--bind-port.*\\n$`))
 })
@@ -78,10 +105,20 @@ t.test('a port in use is one clear line', async t => {
 t.test('wrong configuration is named before anything starts', async t => {
   const file = join(t.testdir(), 'broker.yaml')
   writeFileSync(file, 'bind_prt: 1\nlog: {flush: sometimes}\n')
-  const { code, stderr } = await ringmq(['broker', '--config', file, '--threads', 'many'], { env: { RINGMQ_BIND_PORT: '99999' } })
+  const { code, stderr } = await ringmq(['broker', '--config', file, '--threads', 'many'], {
+    env: { RINGMQ_BIND_PORT: '99999' }
+  })
   t.equal(code, 2)
-  t.same(stderr.trim().split('\n').map(line => line.split(':')[1]!.trim()).sort(), ['--threads', 'RINGMQ_BIND_PORT', 'bind_prt', 'log.flush'])
-  t.match(await ringmq(['broker', '--config', join(t.testdir(), 'none.yaml')]), { code: 1, stderr: /^ringmq: cannot read the configuration .*\n$/ })
+  t.same(stderr.trim().split('\n').map(line => line.split(':')[1]!.trim()).sort(), [
+    '--threads',
+    'RINGMQ_BIND_PORT',
+    'bind_prt',
+    'log.flush'
+  ])
+  t.match(await ringmq(['broker', '--config', join(t.testdir(), 'none.yaml')]), {
+    code: 1,
+    stderr: /^ringmq: cannot read the configuration .*\n$/
+  })
 })
 
 t.test('help, version, and mistakes in usage', async t => {

@@ -19,6 +19,9 @@ for (const line of examples(/^broker\b/)) {
 for (const line of examples(/^log /)) {
   t.test(line, async t => {
     const { code, stdout, stderr } = await ringmq(line.split(' '), { cwd })
-    t.match({ code, stderr, stdout: stdout.toString() }, { code: 0, stderr: '', stdout: /\n\d+ batch(es)?, offsets 0 to \d+\n$/ })
+    t.match(
+      { code, stderr, stdout: stdout.toString() },
+      { code: 0, stderr: '', stdout: /\n\d+ batch(es)?, offsets 0 to \d+\n$/ }
+    )
   })
 }

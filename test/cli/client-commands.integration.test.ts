@@ -22,7 +22,10 @@ t.test('topics: create, list, describe, delete', async t => {
   t.match(created, { code: 0, stderr: '' })
   t.match(created.stdout.toString(), /^created topic first: 3 partitions, 1 replica\n$/)
   t.match((await ringmq(['list-topics', ...at])).stdout.toString(), /first +│ 3 +│ 1/)
-  t.match((await ringmq(['describe-topic', '--topic', 'first', ...at])).stdout.toString(), /topic first .*3 partitions[\s\S]*│ 2 +│/)
+  t.match(
+    (await ringmq(['describe-topic', '--topic', 'first', ...at])).stdout.toString(),
+    /topic first .*3 partitions[\s\S]*│ 2 +│/
+  )
   const again = await ringmq(['create-topic', '--topic', 'first', ...at])
   t.equal(again.code, 7)
   t.match(again.stderr, /^ringmq: topic first exists already; .*\n$/)
@@ -34,16 +37,41 @@ t.test('topics: create, list, describe, delete', async t => {
 
 t.test('messages: text, count, offset, partition, json', async t => {
   await ringmq(['create-topic', '--topic', 'texts', '--partitions', '2', ...at])
-  const produced = await ringmq(['produce', '--topic', 'texts', '--partition', '1', '--message', 'grüß dich', '--count', '5', ...at])
+  const produced = await ringmq([
+    'produce',
+    '--topic',
+    'texts',
+    '--partition',
+    '1',
+    '--message',
+    'grüß dich',
+    '--count',
+    '5',
+    ...at
+  ])
   t.match(produced.stdout.toString(), /^produced 5 messages \(55 B\) to texts in .*; last offset by partition: 1:4\n$/)
   t.equal((await ringmq(['consume', '--topic', 'texts', ...at])).stdout.toString(), 'grüß dich\n'.repeat(5))
-  t.equal((await ringmq(['consume', '--topic', 'texts', '--partition', '1', '--offset', '3', ...at])).stdout.toString(), 'grüß dich\n'.repeat(2))
+  t.equal(
+    (await ringmq(['consume', '--topic', 'texts', '--partition', '1', '--offset', '3', ...at])).stdout.toString(),
+    'grüß dich\n'.repeat(2)
+  )
   t.equal((await ringmq(['consume', '--topic', 'texts', '--offset', 'latest', ...at])).stdout.length, 0)
-  const json = (await ringmq(['consume', '--topic', 'texts', '--offset', 'earliest', '--count', '1', '--json', ...at])).stdout.toString()
-  t.match(JSON.parse(json), { topic: 'texts', partition: 1, offset: 0, timestamp: Number, key: null, value: 'grüß dich' })
+  const json = (await ringmq(['consume', '--topic', 'texts', '--offset', 'earliest', '--count', '1', '--json', ...at]))
+    .stdout.toString()
+  t.match(JSON.parse(json), {
+    topic: 'texts',
+    partition: 1,
+    offset: 0,
+    timestamp: Number,
+    key: null,
+    value: 'grüß dich'
+  })
   const beyond = await ringmq(['consume', '--topic', 'texts', '--partition', '1', '--offset', '9', ...at])
   t.match(beyond, { code: 4, stderr: /^ringmq: partition 1 holds offsets from 0 up to 5, not 9; .*\n$/ })
-  t.match(await ringmq(['produce', '--topic', 'texts', '--partition', '2', '--message', 'x', ...at]), { code: 4, stderr: /partitions 0 to 1, not 2/ })
+  t.match(await ringmq(['produce', '--topic', 'texts', '--partition', '2', '--message', 'x', ...at]), {
+    code: 4,
+    stderr: /partitions 0 to 1, not 2/
+  })
 })
 
 t.test('consume asks again where a leader has just changed', async t => {
@@ -54,47 +82,98 @@ t.test('consume asks again where a leader has just changed', async t => {
       const correlationId = request.readInt32BE(8)
       if (request.readInt16BE(4) === metadata.key) {
         const partitions = [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }]
-        writeResponse(writer, metadata, 12, correlationId, { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: 'demo', partitions }] })
+        writeResponse(writer, metadata, 12, correlationId, {
+          brokers: [{ nodeId: 1, ...address }],
+          topics: [{ errorCode: 0, name: 'demo', partitions }]
+        })
       } else {
         const errorCode = asked++ === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.NONE
-        writeResponse(writer, listOffsets, 6, correlationId, { topics: [{ name: 'demo', partitions: [{ index: 0, errorCode, offset: 0 }] }] })
+        writeResponse(writer, listOffsets, 6, correlationId, {
+          topics: [{ name: 'demo', partitions: [{ index: 0, errorCode, offset: 0 }] }]
+        })
       }
       for (const part of writer.finish()) socket.write(part)
     })
   })
-  t.match(await ringmq(['consume', '--topic', 'demo', '--broker', `${address.host}:${address.port}`]), { code: 0, stderr: '' })
+  t.match(await ringmq(['consume', '--topic', 'demo', '--broker', `${address.host}:${address.port}`]), {
+    code: 0,
+    stderr: ''
+  })
 })
 
-t.test('the original\'s spellings', async t => {
+t.test("the original's spellings", async t => {
   const dir = t.testdir()
   const config = join(dir, 'client.json')
-  writeFileSync(config, JSON.stringify({ broker_addrs: [broker.address], timeout: '10s', log_file: join(dir, 'client.log'), command: { type: 'produce', topic: 'old', partition: 0, message: 'from file', count: 2 } }))
-  t.match(await ringmq([`-config=${config}`, '-cmd=create-topic', '-topic=other', '-partitions=1', '-replicas=1']), { code: 0 })
+  writeFileSync(
+    config,
+    JSON.stringify({
+      broker_addrs: [broker.address],
+      timeout: '10s',
+      log_file: join(dir, 'client.log'),
+      command: { type: 'produce', topic: 'old', partition: 0, message: 'from file', count: 2 }
+    })
+  )
+  t.match(await ringmq([`-config=${config}`, '-cmd=create-topic', '-topic=other', '-partitions=1', '-replicas=1']), {
+    code: 0
+  })
   t.match(await ringmq(['-config', config]), { code: 0 })
   t.match(await ringmq([`-config=${config}`, '-cmd=produce', '-message=flag', '-count=-1']), { code: 0 })
-  const consumed = await ringmq([`-broker=${broker.address}`, '-cmd', 'consume', '-topic=old', '-partition=0', '-offset=0', '-count=50'])
+  const consumed = await ringmq([
+    `-broker=${broker.address}`,
+    '-cmd',
+    'consume',
+    '-topic=old',
+    '-partition=0',
+    '-offset=0',
+    '-count=50'
+  ])
   t.equal(consumed.stdout.toString(), 'from file\nfrom file\nflag\n')
 })
 
 t.test('lines come back byte for byte', async t => {
-  const bytes = Buffer.concat([Buffer.from('one\r\n\n\n'), Buffer.from([0, 255, 254, 10]), Buffer.from('x'.repeat(300_000) + '\n'), ...Array.from({ length: 20_000 }, (_, i) => Buffer.from(`line ${i}\n`))])
+  const bytes = Buffer.concat([
+    Buffer.from('one\r\n\n\n'),
+    Buffer.from([0, 255, 254, 10]),
+    Buffer.from('x'.repeat(300_000) + '\n'),
+    ...Array.from({ length: 20_000 }, (_, i) => Buffer.from(`line ${i}\n`))
+  ])
   const file = join(t.testdir({ 'input.txt': bytes }), 'input.txt')
-  for (const [name, args, input] of [['file', ['--file', file], ''], ['stdin', [], bytes], ['zstd', ['--file', file, '--compression', 'zstd'], '']] as const) {
-    t.match(await ringmq(['produce', '--topic', name, ...args, ...at], { input }), { code: 0, stderr: /^note: the lines end as on Windows, .*\n$/ }, name)
+  for (
+    const [name, args, input] of [
+      ['file', ['--file', file], ''],
+      ['stdin', [], bytes],
+      ['zstd', ['--file', file, '--compression', 'zstd'], '']
+    ] as const
+  ) {
+    t.match(await ringmq(['produce', '--topic', name, ...args, ...at], { input }), {
+      code: 0,
+      stderr: /^note: the lines end as on Windows, .*\n$/
+    }, name)
     t.ok((await ringmq(['consume', '--topic', name, ...at])).stdout.equals(bytes), name)
   }
-  const marked = await ringmq(['produce', '--topic', 'marked', ...at], { input: Buffer.from('\ufeffa\nb\n', 'utf16le') })
+  const marked = await ringmq(['produce', '--topic', 'marked', ...at], {
+    input: Buffer.from('\ufeffa\nb\n', 'utf16le')
+  })
   t.match(marked, { code: 0, stderr: /^note: the input is UTF-16LE, .*iconv/ })
   await ringmq(['produce', '--topic', 'unended', ...at], { input: 'a\nb' })
   t.equal((await ringmq(['consume', '--topic', 'unended', ...at])).stdout.toString(), 'a\nb\n')
-  const values = (await ringmq(['consume', '--topic', 'file', '--count', '4', '--json', ...at])).stdout.toString().trim().split('\n').map(line => JSON.parse(line))
-  t.same(values.map(({ value, valueBase64 }) => value ?? valueBase64), ['one\r', '', '', Buffer.from([0, 255, 254]).toString('base64')])
+  const values = (await ringmq(['consume', '--topic', 'file', '--count', '4', '--json', ...at])).stdout.toString()
+    .trim().split('\n').map(line => JSON.parse(line))
+  t.same(values.map(({ value, valueBase64 }) => value ?? valueBase64), [
+    'one\r',
+    '',
+    '',
+    Buffer.from([0, 255, 254]).toString('base64')
+  ])
 })
 
 t.test('a key keeps its messages together', async t => {
   await ringmq(['create-topic', '--topic', 'keyed', '--partitions', '4', ...at])
-  for (const key of ['a', 'b', 'a']) await ringmq(['produce', '--topic', 'keyed', '--key', key, '--message', `of ${key}`, ...at])
-  const lines = (await ringmq(['consume', '--topic', 'keyed', '--json', ...at])).stdout.toString().trim().split('\n').map(line => JSON.parse(line))
+  for (const key of ['a', 'b', 'a']) {
+    await ringmq(['produce', '--topic', 'keyed', '--key', key, '--message', `of ${key}`, ...at])
+  }
+  const lines = (await ringmq(['consume', '--topic', 'keyed', '--json', ...at])).stdout.toString().trim().split('\n')
+    .map(line => JSON.parse(line))
   t.equal(lines.length, 3)
   t.equal(new Set(lines.filter(line => line.key === 'a').map(({ partition }) => partition)).size, 1)
 })
@@ -107,7 +186,10 @@ t.test('consume --follow shows what arrives and ends at Ctrl-C', async t => {
   t.equal(await follower.end('SIGINT'), 0)
   t.equal(follower.stderr(), '')
   // The request for more is still on its way when the last message is there: nobody waits for its answer.
-  t.match(await ringmq(['consume', '--topic', 'live', '--follow', '--count', '1', '--timeout', '1h', ...at]), { code: 0, stdout: Buffer.from('now\n') })
+  t.match(await ringmq(['consume', '--topic', 'live', '--follow', '--count', '1', '--timeout', '1h', ...at]), {
+    code: 0,
+    stdout: Buffer.from('now\n')
+  })
 })
 
 t.test('a produce that is broken off says what is stored and where to go on', async t => {
@@ -117,7 +199,10 @@ t.test('a produce that is broken off says what is stored and where to go on', as
     await ringmq(['create-topic', '--topic', name, '--config', 'max.message.bytes=1500', ...at])
     const { code, stdout, stderr } = await ringmq(['produce', '--topic', name, ...args, ...at], { input })
     t.match({ code, stdout: stdout.toString() }, { code: 7, stdout: /^$/ })
-    t.match(stderr, /^ringmq: line 2001 is too long: it has 2000000 bytes, and topic long\d takes batches of at most 1500 bytes .*; 2000 messages are stored \(lines 1 to 2000\)\n$/)
+    t.match(
+      stderr,
+      /^ringmq: line 2001 is too long: it has 2000000 bytes, and topic long\d takes batches of at most 1500 bytes .*; 2000 messages are stored \(lines 1 to 2000\)\n$/
+    )
     t.equal((await ringmq(['consume', '--topic', name, ...at])).stdout.toString(), 'short\n'.repeat(2000))
   }
   await ringmq(['create-topic', '--topic', 'typed', ...at])
@@ -130,27 +215,57 @@ t.test('a produce that is broken off says what is stored and where to go on', as
   t.equal(typing.stderr(), 'ringmq: stopped; 2 messages are stored (lines 1 to 2)\n')
 })
 
-t.test('output that cannot be written is a failure; a reader that has enough is none', { skip: !existsSync('/dev/full') }, async t => {
+t.test('output that cannot be written is a failure; a reader that has enough is none', {
+  skip: !existsSync('/dev/full')
+}, async t => {
   await ringmq(['produce', '--topic', 'full', '--message', 'x'.repeat(1000), '--count', '3000', ...at])
   for (const args of [['list-topics'], ['describe-topic', '--topic', 'full'], ['consume', '--topic', 'full']]) {
-    t.match(await ringmq([...args, ...at], { script: '"$0" "$@" > /dev/full' }), { code: 1, stderr: /^ringmq: cannot write the output: .*ENOSPC.*\n$/ }, args.join(' '))
-    t.match(await ringmq([...args, ...at], { script: '{ "$0" "$@"; echo "exit $?" >&2; } | head -c 1' }), { code: 0, stderr: /^exit 0\n$/ }, args.join(' '))
+    t.match(await ringmq([...args, ...at], { script: '"$0" "$@" > /dev/full' }), {
+      code: 1,
+      stderr: /^ringmq: cannot write the output: .*ENOSPC.*\n$/
+    }, args.join(' '))
+    t.match(await ringmq([...args, ...at], { script: '{ "$0" "$@"; echo "exit $?" >&2; } | head -c 1' }), {
+      code: 0,
+      stderr: /^exit 0\n$/
+    }, args.join(' '))
   }
 })
 
-t.test('the address of a broker on ::1 can be used as it is printed', { skip: !Object.values(networkInterfaces()).flat().some(at => at?.address === '::1') }, async t => {
+t.test('the address of a broker on ::1 can be used as it is printed', {
+  skip: !Object.values(networkInterfaces()).flat().some(at => at?.address === '::1')
+}, async t => {
   const local = await startBroker({ dataDir: 'memory', port: 0, bindAddr: '::1', loggingLevel: 'error' })
   t.teardown(() => local.close())
   t.match(local.address, /^\[::1\]:\d+$/)
-  t.match(await ringmq(['produce', '--topic', 'x', '--message', 'x'], { env: { RINGMQ_BROKER: local.address } }), { code: 0 })
-  t.match((await ringmq(['cluster', 'status', '--broker', local.address])).stdout.toString(), new RegExp(`│ ${RegExp.escape(local.address)} +│`))
+  t.match(await ringmq(['produce', '--topic', 'x', '--message', 'x'], { env: { RINGMQ_BROKER: local.address } }), {
+    code: 0
+  })
+  t.match(
+    (await ringmq(['cluster', 'status', '--broker', local.address])).stdout.toString(),
+    new RegExp(`│ ${RegExp.escape(local.address)} +│`)
+  )
 })
 
 t.test('failures', async t => {
-  t.match(await ringmq(['list-topics', '--broker', '127.0.0.1:1']), { code: 5, stderr: /^ringmq: cannot reach 127\.0\.0\.1:1 \(ECONNREFUSED\): .*\n$/ })
-  t.match(await ringmq(['consume', '--topic', 'nowhere', ...at]), { code: 4, stderr: /^ringmq: there is no topic nowhere.*\n$/ })
-  t.match(await ringmq(['produce', '--topic', 'a b', '--message', 'x', ...at]), { code: 7, stderr: /^ringmq: "a b" is no topic name.*\n$/ })
-  t.match(await ringmq(['produce', '--topic', 'x', '--file', 'no-such-file', ...at]), { code: 1, stderr: /^ringmq: cannot read no-such-file.*\n$/ })
-  t.match(await ringmq(['produce', '--topic', 'x', '--message', 'x', '--acks', 'some', ...at]), { code: 2, stderr: /--acks: "some" is not allowed/ })
+  t.match(await ringmq(['list-topics', '--broker', '127.0.0.1:1']), {
+    code: 5,
+    stderr: /^ringmq: cannot reach 127\.0\.0\.1:1 \(ECONNREFUSED\): .*\n$/
+  })
+  t.match(await ringmq(['consume', '--topic', 'nowhere', ...at]), {
+    code: 4,
+    stderr: /^ringmq: there is no topic nowhere.*\n$/
+  })
+  t.match(await ringmq(['produce', '--topic', 'a b', '--message', 'x', ...at]), {
+    code: 7,
+    stderr: /^ringmq: "a b" is no topic name.*\n$/
+  })
+  t.match(await ringmq(['produce', '--topic', 'x', '--file', 'no-such-file', ...at]), {
+    code: 1,
+    stderr: /^ringmq: cannot read no-such-file.*\n$/
+  })
+  t.match(await ringmq(['produce', '--topic', 'x', '--message', 'x', '--acks', 'some', ...at]), {
+    code: 2,
+    stderr: /--acks: "some" is not allowed/
+  })
   t.match(await ringmq(['produce', ...at]), { code: 2, stderr: /^ringmq: no topic named; use --topic NAME\n$/ })
 })

@@ -11,7 +11,9 @@ t.setTimeout(600_000)
 
 interface Client {
   readonly log: string
-  readonly run: (change?: object) => Promise<{ readonly code: number | null, readonly stdout: string, readonly stderr: string }>
+  readonly run: (
+    change?: object
+  ) => Promise<{ readonly code: number | null, readonly stdout: string, readonly stderr: string }>
 }
 
 /** With the file as the documents have it, but for the address and the log's folder. */
@@ -19,11 +21,27 @@ async function openClient (t: Test): Promise<Client> {
   const { address } = await openBroker(t)
   const folder = t.testdir()
   const [path, log] = [join(folder, 'client.json'), join(folder, 'logs', 'client.log')]
-  const command = { type: 'produce', topic: 'test-topic', partition: 0, message: 'Hello World from Go-Queue!', offset: 0, count: 5 }
+  const command = {
+    type: 'produce',
+    topic: 'test-topic',
+    partition: 0,
+    message: 'Hello World from Go-Queue!',
+    offset: 0,
+    count: 5
+  }
   return {
     log,
     run: async ({ command: more, ...others }: { command?: object } = {}) => {
-      writeFileSync(path, JSON.stringify({ broker_addrs: [address], timeout: '10s', log_file: log, command: { ...command, ...more }, ...others }))
+      writeFileSync(
+        path,
+        JSON.stringify({
+          broker_addrs: [address],
+          timeout: '10s',
+          log_file: log,
+          command: { ...command, ...more },
+          ...others
+        })
+      )
       const { code, stdout, stderr } = await ringmq(['--config', path])
       return { code, stdout: stdout.toString(), stderr }
     }
@@ -32,7 +50,8 @@ async function openClient (t: Test): Promise<Client> {
 
 const consume = { type: 'consume' }
 const seen: Readonly<Record<string, (t: Test, client: Client) => Promise<unknown>>> = {
-  broker_addrs: async (t, { run }) => t.match(await run({ broker_addrs: ['127.0.0.1:1'] }), { code: Number, stderr: /cannot reach 127\.0\.0\.1:1/ }),
+  broker_addrs: async (t, { run }) =>
+    t.match(await run({ broker_addrs: ['127.0.0.1:1'] }), { code: Number, stderr: /cannot reach 127\.0\.0\.1:1/ }),
   timeout: async (t, { run }) => {
     const silent = createServer(() => {}).listen(0, '127.0.0.1')
     await once(silent, 'listening')
@@ -41,16 +60,25 @@ const seen: Readonly<Record<string, (t: Test, client: Client) => Promise<unknown
     t.match(await run({ broker_addrs: [`127.0.0.1:${port}`], timeout: '50ms' }), { stderr: /within 50 ms/ })
   },
   log_file: async (t, { log }) => t.ok(existsSync(log) && readFileSync(log, 'utf8').includes('command done')),
-  'command.type': async (t, { run }) => t.match(await run({ command: { type: 'describe-topic' } }), { code: 0, stdout: /^topic test-topic / }),
-  'command.topic': async (t, { run }) => t.match(await run({ command: { ...consume, topic: 'none' } }), { stderr: /there is no topic none/ }),
-  'command.partition': async (t, { run }) => t.match(await run({ command: { ...consume, partition: 7 } }), { stderr: /partition/ }),
-  'command.message': async (t, { run }) => t.match(await run({ command: consume }), { stdout: 'Hello World from Go-Queue!\n'.repeat(5) }),
-  'command.offset': async (t, { run }) => t.match(await run({ command: { ...consume, offset: 3 } }), { stdout: /^(.*\n){2}$/ }),
+  'command.type': async (t, { run }) =>
+    t.match(await run({ command: { type: 'describe-topic' } }), { code: 0, stdout: /^topic test-topic / }),
+  'command.topic': async (t, { run }) =>
+    t.match(await run({ command: { ...consume, topic: 'none' } }), { stderr: /there is no topic none/ }),
+  'command.partition': async (t, { run }) =>
+    t.match(await run({ command: { ...consume, partition: 7 } }), { stderr: /partition/ }),
+  'command.message': async (t, { run }) =>
+    t.match(await run({ command: consume }), { stdout: 'Hello World from Go-Queue!\n'.repeat(5) }),
+  'command.offset': async (t, { run }) =>
+    t.match(await run({ command: { ...consume, offset: 3 } }), { stdout: /^(.*\n){2}$/ }),
   'command.count': async (t, { run }) => t.match(await run({ command: { ...consume, count: 1 } }), { stdout: /^.*\n$/ })
 }
 
 t.test('each key', async t => {
   const client = await openClient(t)
   t.match(await client.run(), { code: 0, stdout: /^produced 5 messages \(130 B\) to test-topic/ })
-  for (const [key, see] of Object.entries(seen)) await t.test(key, async t => { await see(t, client) })
+  for (const [key, see] of Object.entries(seen)) {
+    await t.test(key, async t => {
+      await see(t, client)
+    })
+  }
 })

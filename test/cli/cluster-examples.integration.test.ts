@@ -19,8 +19,21 @@ t.test('the cluster commands', async t => {
   const brokers = new Map<string, Broker>()
   const start = async (index: number): Promise<void> => {
     const nodeId = `broker-${index + 1}`
-    const [raftAddr, ...others] = [ports[index]!, ...ports.slice(0, 3)].map(port => `127.0.0.1:${port}`) as [string, ...string[]]
-    const broker = await startBroker({ nodeId, port: 0, jobsPort: 0, threads: 1, loggingLevel: 'fatal', logFlush: 'os', dataDir: join(dataDir, nodeId), raftAddr, discoveryEndpoints: others })
+    const [raftAddr, ...others] = [ports[index]!, ...ports.slice(0, 3)].map(port => `127.0.0.1:${port}`) as [
+      string,
+      ...string[]
+    ]
+    const broker = await startBroker({
+      nodeId,
+      port: 0,
+      jobsPort: 0,
+      threads: 1,
+      loggingLevel: 'fatal',
+      logFlush: 'os',
+      dataDir: join(dataDir, nodeId),
+      raftAddr,
+      discoveryEndpoints: others
+    })
     t.teardown(async () => await broker.close())
     brokers.set(nodeId, broker)
   }
@@ -33,12 +46,15 @@ t.test('the cluster commands', async t => {
   await until(async () => (await status()).brokers.length === 4, 'the fourth is there')
 
   // A broker that is drained takes no partitions, so this order is not that of the help.
-  const order = ['status', 'upgrade', 'add', 'move', 'transfer-leader', 'drain', 'remove'].flatMap(name => all.filter(line => line.split(' ')[1] === name))
+  const order = ['status', 'upgrade', 'add', 'move', 'transfer-leader', 'drain', 'remove'].flatMap(name =>
+    all.filter(line => line.split(' ')[1] === name)
+  )
   t.same([...order].sort(), [...all].sort())
   for (const line of order) {
     if (line.startsWith('cluster remove')) {
       // Which of them is number 3 depends on who came first.
-      const third = async (): Promise<{ name: string, fenced: boolean }> => (await status()).brokers.find(({ nodeId }: { nodeId: number }) => nodeId === 3)
+      const third = async (): Promise<{ name: string, fenced: boolean }> =>
+        (await status()).brokers.find(({ nodeId }: { nodeId: number }) => nodeId === 3)
       await brokers.get((await third()).name)!.close()
       await until(async () => (await third()).fenced, 'it is known to be down')
     }

@@ -21,7 +21,14 @@ const bin = join(folder, 'bin')
 mkdirSync(bin)
 writeFileSync(join(bin, 'ringmq'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`)
 chmodSync(join(bin, 'ringmq'), 0o755)
-const env = { ...process.env, NODE_OPTIONS: '', PATH: `${bin}${delimiter}${process.env.PATH}`, HOME: folder, RINGMQ_BROKER: broker.address, TERM: 'dumb' }
+const env = {
+  ...process.env,
+  NODE_OPTIONS: '',
+  PATH: `${bin}${delimiter}${process.env.PATH}`,
+  HOME: folder,
+  RINGMQ_BROKER: broker.address,
+  TERM: 'dumb'
+}
 const hasShell = (name: string): boolean => spawnSync(name, ['--version']).status === 0
 
 /** What each line can go on with. */
@@ -29,7 +36,13 @@ const lines: ReadonlyArray<[line: string, words: readonly string[]]> = [
   ['ringmq top', ['topic']],
   ['ringmq topic de', ['delete', 'delete-records', 'describe']],
   ['ringmq --broker localhost topic ali', []],
-  ['ringmq group reset-offsets --to-', ['--to-current', '--to-datetime', '--to-earliest', '--to-latest', '--to-offset']],
+  ['ringmq group reset-offsets --to-', [
+    '--to-current',
+    '--to-datetime',
+    '--to-earliest',
+    '--to-latest',
+    '--to-offset'
+  ]],
   ['ringmq produce --comp', ['--compression']],
   ['ringmq completion ', ['bash', 'fish', 'zsh']],
   ['ringmq consume --topic ord', ['order.lines', 'orders']],
@@ -54,15 +67,21 @@ t.test('bash', async t => {
   for (const [line, words] of [...lines, ['ringmq consume --topic=ord', ['order.lines', 'orders']] as const]) {
     // As readline calls it: = is a word of its own.
     const typed = line.split(/(=)| /).filter(word => word !== undefined)
-    const call = `source '${path}'; COMP_LINE='${line}'; COMP_WORDS=(${typed.map(word => `'${word}'`).join(' ')}); COMP_CWORD=${typed.length - 1}; _ringmq; printf '%s\\n' "\${COMPREPLY[@]}"`
+    const call = `source '${path}'; COMP_LINE='${line}'; COMP_WORDS=(${
+      typed.map(word => `'${word}'`).join(' ')
+    }); COMP_CWORD=${typed.length - 1}; _ringmq; printf '%s\\n' "\${COMPREPLY[@]}"`
     t.same(await run('bash', ['--norc', '-c', call]), words, line)
   }
-  t.match(await run('bash', ['--norc', '-c', `source '${path}'; complete -p ringmq`]), ['complete -o default -F _ringmq ringmq'])
+  t.match(await run('bash', ['--norc', '-c', `source '${path}'; complete -p ringmq`]), [
+    'complete -o default -F _ringmq ringmq'
+  ])
 })
 
 t.test('fish', { skip: !hasShell('fish') && 'there is no fish' }, async t => {
   const path = await script('fish')
-  for (const [line, words] of lines) t.same(await run('fish', ['--no-config', '-c', `source '${path}'; complete -C '${line}'`]), words, line)
+  for (const [line, words] of lines) {
+    t.same(await run('fish', ['--no-config', '-c', `source '${path}'; complete -C '${line}'`]), words, line)
+  }
 })
 
 t.test('zsh', { skip: !hasShell('zsh') && 'there is no zsh' }, async t => {
@@ -71,7 +90,13 @@ t.test('zsh', { skip: !hasShell('zsh') && 'there is no zsh' }, async t => {
   // Zsh completes only what somebody types: a second one does, and Ctrl-X tells what became of the line.
   const setUp = `PROMPT=; autoload -Uz compinit; compinit -D -u; source '${path}'
 tell () { print -r -- "$BUFFER" >> '${typed}'; BUFFER= }; zle -N tell; bindkey '^X' tell; print ready >> '${typed}'`
-  const lines = [['ringmq topi', 'ringmq topic '], ['ringmq topic add', 'ringmq topic add-partitions '], ['ringmq produce --comp', 'ringmq produce --compression '], ['ringmq completion fi', 'ringmq completion fish '], ['ringmq consume --topic ma', 'ringmq consume --topic mails ']]
+  const lines = [
+    ['ringmq topi', 'ringmq topic '],
+    ['ringmq topic add', 'ringmq topic add-partitions '],
+    ['ringmq produce --comp', 'ringmq produce --compression '],
+    ['ringmq completion fi', 'ringmq completion fish '],
+    ['ringmq consume --topic ma', 'ringmq consume --topic mails ']
+  ]
   const type = `zmodload zsh/zpty; zpty typist 'zsh -f -i'
 await () { until [[ -e '${typed}' && $(wc -l < '${typed}') -ge $1 ]]; do sleep 0.05; done }
 ${setUp.split('\n').map(line => `zpty -w typist ${quoted(line)}`).join('\n')}
@@ -79,7 +104,10 @@ await 1
 ${lines.map(([line], i) => `zpty -w -n typist $'${line}\t\x18'; await ${i + 2}`).join('\n')}
 zpty -d typist`
   await promisify(execFile)('zsh', ['-f', '-c', type], { env, cwd: folder, timeout: 120_000 })
-  t.same(readFileSync(typed, 'utf8').trimEnd().split('\n').slice(1).map(line => line.trimEnd()), lines.map(([, line]) => line!.trimEnd()))
+  t.same(
+    readFileSync(typed, 'utf8').trimEnd().split('\n').slice(1).map(line => line.trimEnd()),
+    lines.map(([, line]) => line!.trimEnd())
+  )
 })
 
-const quoted = (text: string): string => `'${text.replaceAll('\'', "'\\''")}'`
+const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`

@@ -5,14 +5,20 @@ import t, { type Test } from 'tap'
 import { settingNames } from '../../src/base/config/config.ts'
 import { type Output, runHere } from './in-process.ts'
 
-interface Shown { readonly key: string, readonly value: unknown, readonly unit?: string, readonly from: string }
+interface Shown {
+  readonly key: string
+  readonly value: unknown
+  readonly unit?: string
+  readonly from: string
+}
 
 const saved = (t: Test, content: string | Buffer, name = 'broker.yaml'): string => {
   const path = join(t.testdir(), name)
   writeFileSync(path, content)
   return path
 }
-const check = async (t: Test, path: string, ...flags: string[]): Promise<Output> => await runHere(t, ['config', 'check', path, ...flags])
+const check = async (t: Test, path: string, ...flags: string[]): Promise<Output> =>
+  await runHere(t, ['config', 'check', path, ...flags])
 const show = async (t: Test, ...flags: string[]): Promise<Map<string, Shown>> => {
   const { code, stdout, stderr } = await runHere(t, ['config', 'show', '--json', ...flags])
   t.equal(code, 0, stderr)
@@ -20,7 +26,9 @@ const show = async (t: Test, ...flags: string[]): Promise<Map<string, Shown>> =>
 }
 
 t.test('check lists every mistake with its line, what is allowed, and the key that was probably meant', async t => {
-  const path = saved(t, `# a broker
+  const path = saved(
+    t,
+    `# a broker
 node_id: broker-1
 raft:
   rtt_milisecond: 200
@@ -29,7 +37,8 @@ bind_prt: 9092
 discovery:
   endpoints: [127.0.0.1:7001]
 compression_type: rar
-`)
+`
+  )
   const { code, stdout, stderr } = await check(t, path)
   t.equal(code, 2)
   t.equal(stdout, '')
@@ -45,30 +54,43 @@ compression_type: rar
 t.test('a valid file, what other flags add to it, and what has no effect', async t => {
   const path = saved(t, 'discovery.endpoints: 127.0.0.1:7001\nperformance:\n  connection_pool_size: 100\n')
   t.match(await check(t, path, '--raft-addr', '127.0.0.1:7001'), {
-    code: 0, stdout: `${path} is a valid configuration of a broker\n`, stderr: `ringmq: performance.connection_pool_size (from ${path}:3) is accepted but has no effect: each thread has one connection to every other broker\n`
+    code: 0,
+    stdout: `${path} is a valid configuration of a broker\n`,
+    stderr:
+      `ringmq: performance.connection_pool_size (from ${path}:3) is accepted but has no effect: each thread has one connection to every other broker\n`
   })
   t.match(await check(t, join(t.testdir(), 'none.yaml')), { code: 1, stderr: /cannot read the configuration/ })
 })
 
-t.test('a client\'s file', async t => {
-  const path = saved(t, '{\n  "broker_addrs": ["localhost"],\n  "timeout": "soon",\n  "comand": { "type": "produce" }\n}\n', 'client.json')
+t.test("a client's file", async t => {
+  const path = saved(
+    t,
+    '{\n  "broker_addrs": ["localhost"],\n  "timeout": "soon",\n  "comand": { "type": "produce" }\n}\n',
+    'client.json'
+  )
   const { code, stderr } = await check(t, path)
   t.equal(code, 2)
   t.same(stderr.replaceAll(path, 'FILE').trim().split('\n').map(line => line.split('; allowed')[0]), [
-    'ringmq: comand.type: unknown key in FILE:4; did you mean command.type?', 'ringmq: timeout: "soon" (from FILE:3) is not allowed'
+    'ringmq: comand.type: unknown key in FILE:4; did you mean command.type?',
+    'ringmq: timeout: "soon" (from FILE:3) is not allowed'
   ])
   const right = saved(t, '{ "timeout": "5s", "command": { "count": 5 } }', 'client.json')
   t.match(await check(t, right), { code: 0, stdout: `${right} is a valid configuration of a client\n` })
   const shown = await show(t, '--config', right)
   t.match(shown.get('timeout'), { value: 5000, unit: 'ms', from: `${right}:1` })
   t.match(shown.get('broker_addrs'), { value: ['127.0.0.1:9092'], from: 'default' })
-  t.match(await runHere(t, ['config', 'show', '--config', right, '--threads', '2']), { code: 2, stderr: /^ringmq: --threads is a setting of brokers/ })
+  t.match(await runHere(t, ['config', 'show', '--config', right, '--threads', '2']), {
+    code: 2,
+    stderr: /^ringmq: --threads is a setting of brokers/
+  })
 })
 
 t.test('show says where each value comes from, in a form that a file takes', async t => {
   const path = saved(t, 'bind_port: 1\nperformance:\n  write_cache_size: 33554432\nlog.flush_interval_ms: 90000\n')
   process.env.RINGMQ_LOG_FLUSH = 'os'
-  t.teardown(() => { delete process.env.RINGMQ_LOG_FLUSH })
+  t.teardown(() => {
+    delete process.env.RINGMQ_LOG_FLUSH
+  })
   const shown = await show(t, '--config', path, '--bind-port', '2', '--raft-check-quorum', 'no')
   t.equal(shown.size, settingNames.length)
   t.match(Object.fromEntries(shown), {
@@ -85,8 +107,13 @@ t.test('show says where each value comes from, in a form that a file takes', asy
 })
 
 t.test('the same file, however it is saved', async t => {
-  const text = 'node_id: "b-1"\ndata_dir: ./data\nlogging:\n  file: logs/b.log\n  max_age: 30\ndiscovery:\n  timeout: 5s\n'
-  const json = JSON.stringify({ node_id: 'b-1', data_dir: './data', logging: { file: 'logs/b.log', max_age: 30 }, discovery: { timeout: '5s' } }, undefined, '\t')
+  const text =
+    'node_id: "b-1"\ndata_dir: ./data\nlogging:\n  file: logs/b.log\n  max_age: 30\ndiscovery:\n  timeout: 5s\n'
+  const json = JSON.stringify(
+    { node_id: 'b-1', data_dir: './data', logging: { file: 'logs/b.log', max_age: 30 }, discovery: { timeout: '5s' } },
+    undefined,
+    '\t'
+  )
   const forms: Record<string, string | Buffer> = {
     'as it is': text,
     'with a byte-order mark': `\ufeff${text}`,
@@ -104,35 +131,56 @@ t.test('the same file, however it is saved', async t => {
     'as JSON with tabs': json,
     'as JSON with comments': `// why\n${json.replace('{', '{\n  // and how')}`,
     'from a Markdown text': `\`\`\`yaml\n${text}\`\`\`\n`,
-    'as JSON with dots': '{"node_id":"b-1","data_dir":"./data","logging.file":"logs/b.log","logging.max_age":"30","discovery.timeout":"5s"}'
+    'as JSON with dots':
+      '{"node_id":"b-1","data_dir":"./data","logging.file":"logs/b.log","logging.max_age":"30","discovery.timeout":"5s"}'
   }
   for (const [form, content] of Object.entries(forms)) {
     const shown = await show(t, '--config', saved(t, content, form.includes('JSON') ? 'broker.json' : 'broker.yml'))
-    const values = ['node_id', 'data_dir', 'logging.file', 'logging.max_age', 'discovery.timeout'].map(key => shown.get(key)!.value)
+    const values = ['node_id', 'data_dir', 'logging.file', 'logging.max_age', 'discovery.timeout'].map(key =>
+      shown.get(key)!.value
+    )
     t.same(values, ['b-1', './data', 'logs/b.log', 30 * 86_400_000, 5000], form)
   }
-  for (const empty of ['', '\n', '# nothing yet\n', '\ufeff', '{}', '---\n', 'raft:\n']) t.match(await check(t, saved(t, empty)), { code: 0, stderr: '' }, JSON.stringify(empty))
+  for (const empty of ['', '\n', '# nothing yet\n', '\ufeff', '{}', '---\n', 'raft:\n']) {
+    t.match(await check(t, saved(t, empty)), { code: 0, stderr: '' }, JSON.stringify(empty))
+  }
 })
 
 t.test('what cannot be meant as it is written is refused with the reason', async t => {
   const problems: Array<[text: string, stderr: RegExp]> = [
-    ['raft:\n\trtt_millisecond: 5\n', /:2: not readable as YAML or JSON: .*; a line is indented with a tab: use spaces/],
+    [
+      'raft:\n\trtt_millisecond: 5\n',
+      /:2: not readable as YAML or JSON: .*; a line is indented with a tab: use spaces/
+    ],
     ['raft:\n\trtt_millisecond: 5\n  heartbeat_rtt: 2\n', /a line is indented with a tab: use spaces/],
     ['{\n  "threads": 1, // one\n}', /\/\/ one: unknown key in \S+:2/],
     ['data_dir: "C:\\temp\\new"\n', /data_dir: .* write a Windows path in single quotes, or with \//],
     ['data_dir: "C:\\data"\n', /:1: not readable .*Windows path in single quotes/],
     ['bind_port: 1\nbind_port: 2\n', /:2: not readable .*the key is there twice/],
-    ['log: {flush: os}\nlog.flush: always\n', /log\.flush: "always" \(from \S+:2\) contradicts "os" \(from \S+:1\); keep one of them/],
+    [
+      'log: {flush: os}\nlog.flush: always\n',
+      /log\.flush: "always" \(from \S+:2\) contradicts "os" \(from \S+:1\); keep one of them/
+    ],
     ['node_id: a\n---\nnode_id: b\n', /a second document begins/],
     ['bind_port:9092\n', /must hold keys and values/],
     ['a: &a {b: *a}\n', /unknown key/]
   ]
   for (const [text, stderr] of problems) t.match(await check(t, saved(t, text)), { code: 2, stderr }, text)
   for (const path of ["'C:\\temp\\new'", 'C:\\temp\\new', '"C:/temp/new"', '"C:\\\\temp\\\\new"']) {
-    t.match((await show(t, '--config', saved(t, `data_dir: ${path}\n`))).get('data_dir')!.value, /^C:[\\/]temp[\\/]new$/, path)
+    t.match(
+      (await show(t, '--config', saved(t, `data_dir: ${path}\n`))).get('data_dir')!.value,
+      /^C:[\\/]temp[\\/]new$/,
+      path
+    )
   }
-  t.match(await check(t, saved(t, 'discovery.timeout: 5\nlog.flush_interval_ms: 5\nraft.rtt_millisecond: 50\n')), { code: 0, stderr: /^ringmq: discovery\.timeout \(from \S+:1\) is 5 milliseconds; for seconds write 5s\n$/ })
-  t.match(await check(t, saved(t, '{ "timeout": 5 }')), { code: 0, stderr: /^ringmq: timeout \(from \S+:1\) is 5 milliseconds; for seconds write 5s\n$/ })
+  t.match(await check(t, saved(t, 'discovery.timeout: 5\nlog.flush_interval_ms: 5\nraft.rtt_millisecond: 50\n')), {
+    code: 0,
+    stderr: /^ringmq: discovery\.timeout \(from \S+:1\) is 5 milliseconds; for seconds write 5s\n$/
+  })
+  t.match(await check(t, saved(t, '{ "timeout": 5 }')), {
+    code: 0,
+    stderr: /^ringmq: timeout \(from \S+:1\) is 5 milliseconds; for seconds write 5s\n$/
+  })
   const { code, stderr } = await check(t, saved(t, 'log_dir:\ndiscovery:\n  endpoints:\n  # - 127.0.0.1:7001\n'))
   t.equal(code, 0)
   t.match(stderr, /log_dir \(from \S+:1\) has no value, so its default counts\n.*discovery\.endpoints \(from \S+:3\)/)

@@ -12,14 +12,21 @@ t.setTimeout(600_000)
 
 const broker = await openBroker(t)
 const client = await openClient(t, broker)
-const prefix = (await createTopic(client, 'orders', 3, { 'ringmq.delay': 'true', 'ringmq.half.timeout.ms': '0' })).slice(0, 8)
+const prefix = (await createTopic(client, 'orders', 3, { 'ringmq.delay': 'true', 'ringmq.half.timeout.ms': '0' }))
+  .slice(0, 8)
 const sdk = new RingMQ({ brokers: broker.address })
 t.teardown(async () => await sdk.close())
-const folder = t.testdir({ 'app.log': 'one\ntwo\n', 'photos.txt': 'cat.png\ndog.png\n', 'report.json': '{}\n', 'broker.yaml': 'log: { flush: os }\n' })
+const folder = t.testdir({
+  'app.log': 'one\ntwo\n',
+  'photos.txt': 'cat.png\ndog.png\n',
+  'report.json': '{}\n',
+  'broker.yaml': 'log: { flush: os }\n'
+})
 process.chdir(folder)
 process.env.RINGMQ_BROKER = broker.address
 
-const run = async (line: string): Promise<Output> => await runHere(t, Array.from(line.matchAll(/'([^']*)'|(\S+)/g), match => match[1] ?? match[2]!))
+const run = async (line: string): Promise<Output> =>
+  await runHere(t, Array.from(line.matchAll(/'([^']*)'|(\S+)/g), match => match[1] ?? match[2]!))
 const runInShell = async (line: string): Promise<Output> => {
   const { code, stdout, stderr } = await ringmq([], { cwd: folder, script: `"$0" "$@" ${line}` })
   return { code: code ?? -1, stdout: stdout.toString(), stderr }
@@ -49,15 +56,33 @@ type Preparation = () => Promise<Readonly<Record<string, string>> | void>
 
 /** What examples need besides topics, by how they begin. Ids that nobody can know before are replaced by those that are returned. */
 const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
-  [/^(create-topic|topic create) /, async () => { await run('delete-topic --topic demo') }],
-  [/^consume /, async () => { await run('produce --topic demo --partition 0 --message hello --count 200') }],
-  [/^group /, async () => { for (const group of ['billing', 'shipping']) await run(`group reset-offsets --group ${group} --topic orders --to-earliest --execute`) }],
-  [/^delay send /, async () => { await run('delay cancel --topic orders --own-id order-17') }],
-  [/^delay (query|cancel|reschedule|why) /, async () => { await run('delay send --topic orders --message hello --after 1h --own-id order-17') }],
-  [/^half (commit|rollback) /, async () => ({ '4f1c22ab-0-17': `${prefix}-0-${(await prepare(client, [half('shop/1')])).baseOffset}` })],
+  [/^(create-topic|topic create) /, async () => {
+    await run('delete-topic --topic demo')
+  }],
+  [/^consume /, async () => {
+    await run('produce --topic demo --partition 0 --message hello --count 200')
+  }],
+  [/^group /, async () => {
+    for (const group of ['billing', 'shipping']) {
+      await run(`group reset-offsets --group ${group} --topic orders --to-earliest --execute`)
+    }
+  }],
+  [/^delay send /, async () => {
+    await run('delay cancel --topic orders --own-id order-17')
+  }],
+  [/^delay (query|cancel|reschedule|why) /, async () => {
+    await run('delay send --topic orders --message hello --after 1h --own-id order-17')
+  }],
+  [
+    /^half (commit|rollback) /,
+    async () => ({ '4f1c22ab-0-17': `${prefix}-0-${(await prepare(client, [half('shop/1')])).baseOffset}` })
+  ],
   [/^dlq /, async () => {
     const deadLetters = sdk.deadLetters({ group: 'billing', topic: 'orders', retry: { maxRetries: 0 } })
-    await deadLetters.handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'hello' }, new Error('timeout'))
+    await deadLetters.handleFailedMessage(
+      { topic: 'orders', partition: 0, offset: 0, value: 'hello' },
+      new Error('timeout')
+    )
     return { '0-17': (await Array.fromAsync(deadLetters.list())).at(-1)!.id }
   }],
   [/^transactions describe /, async () => await openTransaction('billing-1')],
@@ -76,7 +101,9 @@ for (const example of examples(/^(?!(bench|broker|cluster|log)\b)/)) {
     let line = example
     for (const [start, prepare] of preparations) {
       if (!start.test(example)) continue
-      for (const [name, real] of Object.entries(await prepare() ?? {})) line = line.replace(new RegExp(`(?<= )${name}\\b`), real)
+      for (const [name, real] of Object.entries(await prepare() ?? {})) {
+        line = line.replace(new RegExp(`(?<= )${name}\\b`), real)
+      }
     }
     if (line.includes('--follow')) {
       const running = startRingmq(line.split(' '), { cwd: folder })

@@ -13,7 +13,11 @@ t.test('each failure is one line with what, where and what to try', async t => {
     [new ConnectionError(at, 'ECONNREFUSED'), /^cannot reach a:1 or b:2 \(ECONNREFUSED\): .*ringmq -- broker/, 5],
     [new ConnectionError(at, 'TIMEOUT'), /^no answer from a:1 or b:2 within 5000 ms; .*--timeout/, 6],
     [new ConnectionError(at, 'GARBLED'), /^cannot reach a:1 or b:2 \(GARBLED\): .*is this a broker's port\?/, 5],
-    [new ConnectionError({ host: '::1', port: 9 }, 'ECONNREFUSED', { node: 3 }), /^cannot reach \[::1\]:9 \(ECONNREFUSED\), .*broker 3.*advertised_addr and advertised_port/, 5],
+    [
+      new ConnectionError({ host: '::1', port: 9 }, 'ECONNREFUSED', { node: 3 }),
+      /^cannot reach \[::1\]:9 \(ECONNREFUSED\), .*broker 3.*advertised_addr and advertised_port/,
+      5
+    ],
     [new BrokerError(3), /^there is no topic demo; .*create-topic --topic demo/, 4],
     [new BrokerError(36), /^topic demo exists already/, 7],
     [new BrokerError(1), /--offset earliest/, 4],
@@ -39,7 +43,10 @@ t.test('each failure is one line with what, where and what to try', async t => {
   }
 })
 
-t.test('who asks at the port for beanstalkd\'s clients is told so', async t => {
-  const { text } = describeFailure(new ConnectionError({ host: 'a', port: 11300 }, 'TIMEOUT'), { ...place, brokers: ['a:11300'] })
+t.test("who asks at the port for beanstalkd's clients is told so", async t => {
+  const { text } = describeFailure(new ConnectionError({ host: 'a', port: 11300 }, 'TIMEOUT'), {
+    ...place,
+    brokers: ['a:11300']
+  })
   t.match(text, /^no answer from a:11300 within 5000 ms; clients of beanstalkd use this port; .*9092/)
 })

@@ -9,18 +9,31 @@ const shown = /^[\x20-\x7e\u2500-\u257f\n]+$/
 
 t.test('text of users stays in its cell and on its line', async t => {
   for (const text of ['a\nb', 'a\r\nb', '\x1b[31m', '\u009b2J', '\u202e']) {
-    const lag = { partitions: [{ topic: text, partition: 0, committed: 1, start: 0, end: 1, lag: 0, lagSeconds: 0 }], gone: [text] } as unknown as GroupLag
+    const lag = {
+      partitions: [{ topic: text, partition: 0, committed: 1, start: 0, end: 1, lag: 0, lagSeconds: 0 }],
+      gone: [text]
+    } as unknown as GroupLag
     const group = (text: string): Group => ({
       id: text,
       state: 'Stable',
       type: 'classic',
       assignor: text,
       coordinator: { ...coordinator, host: text },
-      members: [{ id: text, instanceId: text, clientId: text, host: text, assignment: [{ topic: text, partitions: [0] }] }]
+      members: [{
+        id: text,
+        instanceId: text,
+        clientId: text,
+        host: text,
+        assignment: [{ topic: text, partitions: [0] }]
+      }]
     })
     const texts = (text: string): string[] => [
       groupsAsText([{ ...group(text), memberCount: 1 }]),
-      groupAsText(group(text), { ...lag, partitions: lag.partitions.map(partition => ({ ...partition, topic: text })), gone: [text] }),
+      groupAsText(group(text), {
+        ...lag,
+        partitions: lag.partitions.map(partition => ({ ...partition, topic: text })),
+        gone: [text]
+      }),
       changesAsText([{ topic: text, partition: 0, before: 1, after: 2, note: text }])
     ]
     const plain = texts('plain')

@@ -7,7 +7,11 @@ import { programName } from '../../src/cli/command-line.ts'
 /** The examples of a command and of all within it. */
 function examplesOf (command: Command): string[] {
   let help = ''
-  command.configureOutput({ writeOut: text => { help += text } }).outputHelp()
+  command.configureOutput({
+    writeOut: text => {
+      help += text
+    }
+  }).outputHelp()
   const start = `  ${programName} `
   const lines = help.slice(help.search(/^Examples?:$/m)).split('\n').slice(1)
   const end = lines.findIndex(line => !line.startsWith(start))
@@ -17,4 +21,5 @@ function examplesOf (command: Command): string[] {
 }
 
 /** Those that begin with certain commands: `cluster `. */
-export const examples = (start: RegExp): string[] => [...new Set(examplesOf(buildProgram()))].filter(line => start.test(line))
+export const examples = (start: RegExp): string[] =>
+  [...new Set(examplesOf(buildProgram()))].filter(line => start.test(line))

@@ -2,13 +2,22 @@
 import type { Test } from 'tap'
 import { runProgram } from '../../src/cli/program.ts'
 
-export interface Output { readonly code: number, readonly stdout: string, readonly stderr: string }
+export interface Output {
+  readonly code: number
+  readonly stdout: string
+  readonly stderr: string
+}
 
 /** One command at a time: what it prints is caught at the console, and before stdout, to which the test's own results go otherwise. */
 export async function runHere (t: Test, args: readonly string[]): Promise<Output> {
   const printed: Buffer[] = []
-  const print = (bytes: string | Uint8Array): void => { printed.push(Buffer.from(bytes as Uint8Array)) }
-  const [out, err] = [t.capture(console, 'log', (...args: unknown[]) => print(`${args.join(' ')}\n`)), t.capture(console, 'error')]
+  const print = (bytes: string | Uint8Array): void => {
+    printed.push(Buffer.from(bytes as Uint8Array))
+  }
+  const [out, err] = [
+    t.capture(console, 'log', (...args: unknown[]) => print(`${args.join(' ')}\n`)),
+    t.capture(console, 'error')
+  ]
   const { write } = process.stdout
   process.stdout.write = (bytes: string | Uint8Array, ...rest: unknown[]): boolean => {
     print(bytes)
@@ -18,7 +27,11 @@ export async function runHere (t: Test, args: readonly string[]): Promise<Output
   }
   try {
     const code = await runProgram(args)
-    return { code, stdout: Buffer.concat(printed).toString(), stderr: err().map(({ args }) => `${args.join(' ')}\n`).join('') }
+    return {
+      code,
+      stdout: Buffer.concat(printed).toString(),
+      stderr: err().map(({ args }) => `${args.join(' ')}\n`).join('')
+    }
   } finally {
     process.stdout.write = write
     out.restore()

@@ -3,27 +3,56 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 
-export interface Run { readonly code: number | null, readonly stdout: Buffer, readonly stderr: string }
+export interface Run {
+  readonly code: number | null
+  readonly stdout: Buffer
+  readonly stderr: string
+}
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 const withinMs = 300_000
 
 // NODE_OPTIONS may make every child load the test runner's hooks.
-function start (args: readonly string[], cwd: string, env: Readonly<Record<string, string>>, script?: string): ChildProcess {
-  const [command, ...rest] = [...script === undefined ? [] : ['/bin/sh', '-c', script], process.execPath, main, ...args] as [string, ...string[]]
-  return spawn(command, rest, { cwd, env: { ...process.env, NODE_OPTIONS: '', ...env }, stdio: 'pipe', timeout: withinMs })
+function start (
+  args: readonly string[],
+  cwd: string,
+  env: Readonly<Record<string, string>>,
+  script?: string
+): ChildProcess {
+  const [command, ...rest] = [
+    ...script === undefined ? [] : ['/bin/sh', '-c', script],
+    process.execPath,
+    main,
+    ...args
+  ] as [string, ...string[]]
+  return spawn(command, rest, {
+    cwd,
+    env: { ...process.env, NODE_OPTIONS: '', ...env },
+    stdio: 'pipe',
+    timeout: withinMs
+  })
 }
 
 /**
  * @param input   what it reads on stdin
  * @param script  of the shell, which runs the command as `"$0" "$@"`
  */
-export async function ringmq (args: readonly string[], { input = '', cwd = process.cwd(), env = {}, script }: { input?: string | Buffer, cwd?: string, env?: Readonly<Record<string, string>>, script?: string } = {}): Promise<Run> {
+export async function ringmq (
+  args: readonly string[],
+  { input = '', cwd = process.cwd(), env = {}, script }: {
+    input?: string | Buffer
+    cwd?: string
+    env?: Readonly<Record<string, string>>
+    script?: string
+  } = {}
+): Promise<Run> {
   const child = start(args, cwd, env, script)
   const stdout: Buffer[] = []
   let stderr = ''
   child.stdout!.on('data', (chunk: Buffer) => stdout.push(chunk))
-  child.stderr!.setEncoding('utf8').on('data', (chunk: string) => { stderr += chunk })
+  child.stderr!.setEncoding('utf8').on('data', (chunk: string) => {
+    stderr += chunk
+  })
   child.stdin!.on('error', () => {}) // it may end before it has read everything
   child.stdin!.end(input)
   const [code] = await once(child, 'close') as [number | null]
@@ -33,9 +62,9 @@ export async function ringmq (args: readonly string[], { input = '', cwd = proce
 export interface Running {
   readonly child: ChildProcess
   /** Resolves with everything on stdout so far as soon as it matches. @throws when the process ends before */
-  until (pattern: RegExp): Promise<string>
+  until(pattern: RegExp): Promise<string>
   /** Sends a signal and resolves with the exit code. */
-  end (signal: NodeJS.Signals): Promise<number | null>
+  end(signal: NodeJS.Signals): Promise<number | null>
   readonly stderr: () => string
 }
 
@@ -47,11 +76,23 @@ export interface RunningOptions {
 }
 
 /** For commands that go on until they are stopped. */
-export function startRingmq (args: readonly string[], { cwd = process.cwd(), env = {}, descriptors }: RunningOptions = {}): Running {
-  const child = start(args, cwd, env, descriptors === undefined ? undefined : `ulimit -n ${descriptors}; exec "$0" "$@"`)
+export function startRingmq (
+  args: readonly string[],
+  { cwd = process.cwd(), env = {}, descriptors }: RunningOptions = {}
+): Running {
+  const child = start(
+    args,
+    cwd,
+    env,
+    descriptors === undefined ? undefined : `ulimit -n ${descriptors}; exec "$0" "$@"`
+  )
   let [stdout, stderr] = ['', '']
-  child.stdout!.setEncoding('utf8').on('data', (chunk: string) => { stdout += chunk })
-  child.stderr!.setEncoding('utf8').on('data', (chunk: string) => { stderr += chunk })
+  child.stdout!.setEncoding('utf8').on('data', (chunk: string) => {
+    stdout += chunk
+  })
+  child.stderr!.setEncoding('utf8').on('data', (chunk: string) => {
+    stderr += chunk
+  })
   const closed = once(child, 'close') as Promise<[number | null]>
   return {
     child,
@@ -59,7 +100,9 @@ export function startRingmq (args: readonly string[], { cwd = process.cwd(), env
     until: async pattern => {
       while (!pattern.test(stdout)) {
         const ended = await Promise.race([once(child.stdout!, 'data').then(() => false), closed.then(() => true)])
-        if (ended && !pattern.test(stdout)) throw new Error(`ended with ${child.exitCode} before ${pattern}: ${stdout}${stderr}`)
+        if (ended && !pattern.test(stdout)) {
+          throw new Error(`ended with ${child.exitCode} before ${pattern}: ${stdout}${stderr}`)
+        }
       }
       return stdout
     },

@@ -33,13 +33,17 @@ t.test('one target, in the forms that users know', async t => {
     [{ byDuration: 'P' }, /^--by-duration: /],
     [{ byDuration: 'PT' }, /^--by-duration: /]
   ]
-  for (const [flags, message] of bad) t.throws(() => parseTarget(flags, now), { message, code: 2 }, JSON.stringify(flags))
+  for (const [flags, message] of bad) {
+    t.throws(() => parseTarget(flags, now), { message, code: 2 }, JSON.stringify(flags))
+  }
 })
 
 t.test('topics, whole or in part', async t => {
   t.same(parseTopic('orders'), { topic: 'orders', partitions: undefined })
   t.same(parseTopic('orders:2,0,2'), { topic: 'orders', partitions: [2, 0] })
-  for (const text of ['', ':1', 'orders:', 'orders:a', 'orders:1,']) t.throws(() => parseTopic(text), { code: 2 }, JSON.stringify(text))
+  for (const text of ['', ':1', 'orders:', 'orders:a', 'orders:1,']) {
+    t.throws(() => parseTopic(text), { code: 2 }, JSON.stringify(text))
+  }
 })
 
 t.test('offsets stay within what the partition holds', async t => {

@@ -147,7 +147,8 @@ ringmq -cmd=consume -topic=test -partition=0 -offset=100 -count=50
 `
 
 /** Lines as a shell sees them. */
-const commandsOf = (text: string): string[] => text.replaceAll(/\\\n\s*/g, '').split('\n').filter(line => line.startsWith('ringmq '))
+const commandsOf = (text: string): string[] =>
+  text.replaceAll(/\\\n\s*/g, '').split('\n').filter(line => line.startsWith('ringmq '))
 
 class Tour {
   readonly #t: Test
@@ -172,7 +173,10 @@ class Tour {
   }
 
   async startBroker (command: string): Promise<Running> {
-    const broker = startRingmq(this.here(command).split(' ').slice(1), { cwd: this.folder, env: { RINGMQ_JOBS_PORT: '0' } })
+    const broker = startRingmq(this.here(command).split(' ').slice(1), {
+      cwd: this.folder,
+      env: { RINGMQ_JOBS_PORT: '0' }
+    })
     this.#t.teardown(async () => await broker.end('SIGKILL'))
     await broker.until(/ is ready on /)
     return broker
@@ -180,7 +184,9 @@ class Tour {
 
   /** The program's own default is the port that the tour names. */
   async run (command: string): Promise<Run> {
-    const env: Record<string, string> = /-(config|broker)=/.test(command) ? {} : { RINGMQ_BROKER: this.here('127.0.0.1:9092') }
+    const env: Record<string, string> = /-(config|broker)=/.test(command)
+      ? {}
+      : { RINGMQ_BROKER: this.here('127.0.0.1:9092') }
     return await ringmq([], { cwd: this.folder, env, script: this.here(command).replace(/^ringmq/, '"$0" "$@"') })
   }
 
@@ -210,7 +216,11 @@ t.test('a single node', async t => {
   await tour.runAll(advancedCommands.replace('-replicas=3', '-replicas=1'), ofTest)
   t.equal(await first.end('SIGTERM'), 0)
   const second = await tour.startBroker(`${command} -config=broker.yaml`)
-  t.match((await tour.run('ringmq -cmd=consume -topic=test -count=1')).stdout.toString(), /^Direct broker\n$/, 'with the file of the tour all is there again')
+  t.match(
+    (await tour.run('ringmq -cmd=consume -topic=test -count=1')).stdout.toString(),
+    /^Direct broker\n$/,
+    'with the file of the tour all is there again'
+  )
   t.equal(await second.end('SIGTERM'), 0)
 })
 
@@ -229,6 +239,10 @@ t.test('a cluster with etcd', withoutEtcd === undefined ? {} : { skip: withoutEt
     /^deleted topic my-topic\n$/
   ])
   await tour.runAll(advancedCommands, ofTest)
-  t.match((await tour.run('ringmq -config=client.json')).stdout.toString(), /^produced 5 messages .* to test-topic /, 'the file names a command of its own')
+  t.match(
+    (await tour.run('ringmq -config=client.json')).stdout.toString(),
+    /^produced 5 messages .* to test-topic /,
+    'the file names a command of its own'
+  )
   for (const broker of brokers) t.equal(await broker.end('SIGTERM'), 0)
 })

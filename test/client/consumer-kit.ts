@@ -18,7 +18,11 @@ export function connect (t: Test, { address }: Broker): RingMQ {
 }
 
 /** A broker with the topic `numbers`. */
-export async function openNumbers (t: Test, partitions = 1, options: BrokerOptions = {}): Promise<{ broker: Broker, client: RingMQ, raw: RawClient }> {
+export async function openNumbers (
+  t: Test,
+  partitions = 1,
+  options: BrokerOptions = {}
+): Promise<{ broker: Broker, client: RingMQ, raw: RawClient }> {
   const broker = await openBroker(t, options)
   const raw = await openClient(t, broker)
   await createTopic(raw, 'numbers', partitions)
@@ -35,6 +39,10 @@ export async function put (raw: RawClient, values: readonly string[], partition 
 /** Where the group goes on with the first partitions of `numbers`; -1: it has committed nothing. */
 export async function committedBy (raw: RawClient, partitions = 1): Promise<number[]> {
   const partitionIndexes = Array.from({ length: partitions }, (_, i) => i)
-  const { topics } = await raw.call(offsetFetch, 7, { groupId: group.group, topics: [{ name: 'numbers', partitionIndexes }], requireStable: true })
+  const { topics } = await raw.call(offsetFetch, 7, {
+    groupId: group.group,
+    topics: [{ name: 'numbers', partitionIndexes }],
+    requireStable: true
+  })
   return topics[0]!.partitions.map(({ committedOffset }) => committedOffset)
 }

@@ -25,7 +25,9 @@ function response (correlationId: number): Buffer {
 
 t.test('requests that are written meanwhile do not extend the wait for a silent broker', async t => {
   const connection = new Connection(await serve(t, socket => socket.resume()), { silenceMs: 200 })
-  const others = setInterval(() => { ask(connection).catch(() => {}) }, 10)
+  const others = setInterval(() => {
+    ask(connection).catch(() => {})
+  }, 10)
   t.teardown(() => clearInterval(others))
   await t.rejects(ask(connection), { code: 'TIMEOUT' })
   t.equal(connection.isOpen, false)
@@ -92,10 +94,13 @@ t.test('a broker gets the whole timeout to create a topic, and other requests do
 t.test('a retry that hangs is abandoned at the deadline, with the error that caused it', async t => {
   const refused = new RingMQError('ECONNREFUSED', 'refused', { canRetry: true })
   let attempts = 0
-  await t.rejects(retrying(300, async inTime => {
-    if (++attempts === 1) throw refused
-    await inTime(new Promise(() => {}))
-  }), refused)
+  await t.rejects(
+    retrying(300, async inTime => {
+      if (++attempts === 1) throw refused
+      await inTime(new Promise(() => {}))
+    }),
+    refused
+  )
   t.equal(attempts, 2)
 })
 
@@ -112,5 +117,9 @@ t.test('the error for a missing coordinator names the group', async t => {
   const cluster = new Cluster({ brokers: [await serveApis(t, () => ({ coordinators: [found] }))], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   const message = 'the group "mails" has no coordinator: it has no leader'
-  await t.rejects(coordinatorOf(cluster, 'group', 'mails'), { code: 'COORDINATOR_NOT_AVAILABLE', canRetry: true, message })
+  await t.rejects(coordinatorOf(cluster, 'group', 'mails'), {
+    code: 'COORDINATOR_NOT_AVAILABLE',
+    canRetry: true,
+    message
+  })
 })

@@ -17,7 +17,10 @@ export async function serve (t: Test, handle: (socket: Socket) => void): Promise
     handle(socket)
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
-  t.teardown(() => { for (const socket of sockets) socket.destroy(); server.close() })
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
 }
 
@@ -27,7 +30,10 @@ export async function closedAddresses (count: number): Promise<Array<{ host: str
 }
 
 /** A broker that answers each request as `answer` says for the API's name, now or later, but in order; `'end'` ends the connection. Requests have to be small. */
-export async function serveApis (t: Test, answer: (api: string, request: any) => 'end' | object | Promise<object>): Promise<{ host: string, port: number }> {
+export async function serveApis (
+  t: Test,
+  answer: (api: string, request: any) => 'end' | object | Promise<object>
+): Promise<{ host: string, port: number }> {
   return await serve(t, socket => {
     let before = Promise.resolve()
     socket.on('data', (bytes: Buffer) => {
@@ -52,16 +58,30 @@ export async function serveApis (t: Test, answer: (api: string, request: any) =>
 }
 
 /** A broker that leads the job queue, and answers requests about jobs as `answer` says for the API's name. */
-export async function serveJobs (t: Test, answer: (api: string) => 'end' | object): Promise<{ host: string, port: number }> {
+export async function serveJobs (
+  t: Test,
+  answer: (api: string) => 'end' | object
+): Promise<{ host: string, port: number }> {
   const address = await serveApis(t, (api, request) => {
     switch (api) {
-      case 'metadata': return {
-        brokers: [{ nodeId: 1, ...address }],
-        controllerId: 1,
-        topics: request.topics.map(({ name }: { name: string }) => ({ errorCode: 0, name, partitions: [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }] }))
-      }
-      case 'apiVersions': return { errorCode: 0, apiKeys: [], supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion: 4 }] }
-      default: return answer(api)
+      case 'metadata':
+        return {
+          brokers: [{ nodeId: 1, ...address }],
+          controllerId: 1,
+          topics: request.topics.map(({ name }: { name: string }) => ({
+            errorCode: 0,
+            name,
+            partitions: [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }]
+          }))
+        }
+      case 'apiVersions':
+        return {
+          errorCode: 0,
+          apiKeys: [],
+          supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion: 4 }]
+        }
+      default:
+        return answer(api)
     }
   })
   return address
@@ -71,15 +91,32 @@ export async function serveJobs (t: Test, answer: (api: string) => 'end' | objec
 export const topicId = '0123456789abcdef'.repeat(2)
 
 /** What a broker says that leads the only partition of every topic; undefined: something else was asked. */
-export function leaderAnswer (api: string, address: { host: string, port: number }, producerId: () => number): object | undefined {
-  const partitions = [{ errorCode: 0, index: 0, leaderId: 1, leaderEpoch: 1, replicaNodes: [1], isrNodes: [1], offlineReplicas: [] }]
+export function leaderAnswer (
+  api: string,
+  address: { host: string, port: number },
+  producerId: () => number
+): object | undefined {
+  const partitions = [{
+    errorCode: 0,
+    index: 0,
+    leaderId: 1,
+    leaderEpoch: 1,
+    replicaNodes: [1],
+    isrNodes: [1],
+    offlineReplicas: []
+  }]
   switch (api) {
-    case 'metadata': return { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: 'orders', topicId, partitions }] }
-    case 'describeConfigs': return { results: [] }
-    case 'initProducerId': return { errorCode: 0, producerId: producerId(), producerEpoch: 0 }
+    case 'metadata':
+      return { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: 'orders', topicId, partitions }] }
+    case 'describeConfigs':
+      return { results: [] }
+    case 'initProducerId':
+      return { errorCode: 0, producerId: producerId(), producerEpoch: 0 }
   }
 }
 
 /** The values of a produced batch. */
 export const valuesOf = (records: Uint8Array): string[] =>
-  [...readRecords(records.subarray(batchHeaderBytes), recordCountOf(records, 0))].map(({ value }) => String(Buffer.from(value!)))
+  [...readRecords(records.subarray(batchHeaderBytes), recordCountOf(records, 0))].map(({ value }) =>
+    String(Buffer.from(value!))
+  )

@@ -1,7 +1,13 @@
 /** Every way to consume behind one interface, and a scene in which an event meets a running handler. */
 import type { Test } from 'tap'
 import {
-  type CloseOptions, type ConsumedMessage, type GroupOptions, RingMQ, type RingMQOptions, type Transaction, type WorkContext
+  type CloseOptions,
+  type ConsumedMessage,
+  type GroupOptions,
+  RingMQ,
+  type RingMQOptions,
+  type Transaction,
+  type WorkContext
 } from '../../src/index.ts'
 import { until } from '../until.ts'
 
@@ -14,15 +20,20 @@ export interface Consuming {
 
 type Way = (client: RingMQ, options: GroupOptions, handle: Handler, signal: AbortSignal) => Consuming
 
-const consuming = (consumer: Pick<Consuming, 'close'>, ended: Promise<void>): Consuming =>
-  ({ ended, close: async options => await consumer.close(options) })
+const consuming = (consumer: Pick<Consuming, 'close'>, ended: Promise<void>): Consuming => ({
+  ended,
+  close: async options => await consumer.close(options)
+})
 
 export const ways = {
   run (client, options, handle, signal) {
     const consumer = client.consumer(options)
-    return consuming(consumer, consumer.run(async (messages, context) => {
-      for (const message of messages) await handle(message, context)
-    }, { signal }))
+    return consuming(
+      consumer,
+      consumer.run(async (messages, context) => {
+        for (const message of messages) await handle(message, context)
+      }, { signal })
+    )
   },
   forEach (client, options, handle, signal) {
     const consumer = client.consumer(options)
@@ -30,26 +41,49 @@ export const ways = {
   },
   loop (client, options, handle) {
     const consumer = client.consumer(options)
-    return consuming(consumer, (async () => { for await (const message of consumer) await handle(message) })())
+    return consuming(
+      consumer,
+      (async () => {
+        for await (const message of consumer) await handle(message)
+      })()
+    )
   },
   poll (client, options, handle) {
     const consumer = client.consumer(options)
-    const poll = async (): Promise<void> => { for (;;) for (const message of await consumer.poll('1s')) await handle(message) }
-    return consuming(consumer, poll().catch(error => { if (error.code !== 'CLOSED') throw error }))
+    const poll = async (): Promise<void> => {
+      for (;;) for (const message of await consumer.poll('1s')) await handle(message)
+    }
+    return consuming(
+      consumer,
+      poll().catch(error => {
+        if (error.code !== 'CLOSED') throw error
+      })
+    )
   },
   transactional (client, options, handle, signal) {
     const consumer = client.transactionalConsumer(options)
-    return consuming(consumer, consumer.run(async (messages, transaction, context) => {
-      for (const message of messages) await handle(message, context, transaction)
-    }, { signal }))
+    return consuming(
+      consumer,
+      consumer.run(async (messages, transaction, context) => {
+        for (const message of messages) await handle(message, context, transaction)
+      }, { signal })
+    )
   },
   retrying (client, { retries = 0, ...options }, handle, signal) {
-    const consumer = client.retryingConsumer({ ...options, retry: { maxRetries: retries, initialDelay: 10, mode: 'wait' } })
+    const consumer = client.retryingConsumer({
+      ...options,
+      retry: { maxRetries: retries, initialDelay: 10, mode: 'wait' }
+    })
     return consuming(consumer, consumer.run(handle, { signal }))
   },
   reader (client, { topics, onError }, handle) {
     const reader = client.reader({ topic: topics[0]!, onError })
-    return consuming(reader, (async () => { for await (const message of reader) await handle(message) })())
+    return consuming(
+      reader,
+      (async () => {
+        for await (const message of reader) await handle(message)
+      })()
+    )
   }
 } satisfies Record<string, Way>
 
@@ -97,7 +131,9 @@ export class Scene {
 
   /** @param sends  each handler ends with a send through its own client or transaction */
   start (client: RingMQ, options: Partial<GroupOptions> = {}, sends = true): Consuming {
-    const onError = (error: unknown): void => { this.errors.push(error) }
+    const onError = (error: unknown): void => {
+      this.errors.push(error)
+    }
     const all = { group: this.name, topics: [this.name], maxMessages: 1, retries: 0, onError, ...options }
     const started = (ways[this.way] as Way)(client, all, async (message, context, transaction) => {
       const value = String(message.value)
@@ -115,7 +151,10 @@ export class Scene {
   async held (client: RingMQ, options?: Partial<GroupOptions>, sends?: boolean): Promise<Consuming> {
     await this.fill()
     const started = this.start(client, options, sends)
-    await until(async () => this.begun.includes('b') && (this.way === 'reader' || await this.committed() === 1), 'b is in flight')
+    await until(
+      async () => this.begun.includes('b') && (this.way === 'reader' || await this.committed() === 1),
+      'b is in flight'
+    )
     return started
   }
 
@@ -124,7 +163,8 @@ export class Scene {
   }
 
   async committed (): Promise<number | undefined> {
-    return (await this.observer.admin().getGroupInfo(this.name))?.offsets.find(({ topic }) => topic === this.name)?.offset
+    return (await this.observer.admin().getGroupInfo(this.name))?.offsets.find(({ topic }) => topic === this.name)
+      ?.offset
   }
 
   async members (): Promise<number> {
@@ -137,6 +177,11 @@ export class Scene {
 
   /** What the group has to show for its work. */
   async outcome (): Promise<{ done: string[], committed: number | undefined, members: number, deadLetters: number }> {
-    return { done: this.done, committed: await this.committed(), members: await this.members(), deadLetters: await this.deadLetters() }
+    return {
+      done: this.done,
+      committed: await this.committed(),
+      members: await this.members(),
+      deadLetters: await this.deadLetters()
+    }
   }
 }

@@ -40,7 +40,10 @@ async function releaseLater (t: Test, scene: Scene, waiting: Promise<unknown>): 
 }
 
 async function finishAll (scene: Scene): Promise<void> {
-  await until(async () => scene.done.includes('c') && (scene.way === 'reader' || await scene.committed() === 3), 'all is done')
+  await until(
+    async () => scene.done.includes('c') && (scene.way === 'reader' || await scene.committed() === 3),
+    'all is done'
+  )
 }
 
 t.test('stops', async t => {
@@ -66,13 +69,18 @@ t.test('stops', async t => {
     await Promise.all([ended, close()])
   })
 
-  row(t, 'close of the consumer does not wait for a program that polls or reads', ['poll', 'reader'], async (t, scene) => {
-    const { ended, close } = await scene.held(scene.connect())
-    await Promise.all([close(), close()])
-    scene.release()
-    await ended
-    t.same(await scene.outcome(), { ...drained, committed: scene.way === 'poll' ? 1 : undefined })
-  })
+  row(
+    t,
+    'close of the consumer does not wait for a program that polls or reads',
+    ['poll', 'reader'],
+    async (t, scene) => {
+      const { ended, close } = await scene.held(scene.connect())
+      await Promise.all([close(), close()])
+      scene.release()
+      await ended
+      t.same(await scene.outcome(), { ...drained, committed: scene.way === 'poll' ? 1 : undefined })
+    }
+  )
 
   row(t, 'abort', handlerWays, async (t, scene) => {
     const { ended } = await scene.held(scene.connect())
@@ -91,7 +99,9 @@ t.test('stops', async t => {
       await ended
     }
     scene.release()
-    await ended.catch(error => t.match([scene.way, error.code], [/loop|reader/, 'CLOSED'], 'the send in the loop fails'))
+    await ended.catch(error =>
+      t.match([scene.way, error.code], [/loop|reader/, 'CLOSED'], 'the send in the loop fails')
+    )
     t.match(await scene.outcome(), { committed: scene.way === 'reader' ? undefined : 1, deadLetters: 0 })
     t.same(scene.done, ['a'])
   })
@@ -143,7 +153,8 @@ t.test('waits', async t => {
   t.test('dead letters: calls wait for brokers until their timeout or signal', async t => {
     const { proxy } = await openProxiedBroker(t)
     const scene = sceneOf(t, 'retrying', proxy.address)
-    const of = (timeoutMs: number): DeadLetters => scene.connect({ timeoutMs }).deadLetters({ group: 'g', topic: 'orders', retry: { maxRetries: 0 } })
+    const of = (timeoutMs: number): DeadLetters =>
+      scene.connect({ timeoutMs }).deadLetters({ group: 'g', topic: 'orders', retry: { maxRetries: 0 } })
     await of(600_000).handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'a' }, new Error('no'))
     proxy.goSilent()
     await t.rejects(of(300).show('0-0'), { code: 'TIMEOUT' })
@@ -179,7 +190,10 @@ t.test('waits', async t => {
     const first = await scene.held(scene.connect(), options)
     const second = scene.start(scene.connect(), options)
     await finishAll(scene)
-    await until(() => scene.errors.some(({ message }) => /has gone on without this consumer/.test(message)), 'it is reported')
+    await until(
+      () => scene.errors.some(({ message }) => /has gone on without this consumer/.test(message)),
+      'it is reported'
+    )
     await Promise.all([first.close(), second.close(), first.ended, second.ended])
     t.same(await scene.outcome(), allDone)
   })
@@ -187,7 +201,11 @@ t.test('waits', async t => {
   for (const outage of ['goAway', 'goSilent'] as const) {
     t.test(`${outage}: reported and waited out, and finished work is committed afterwards`, async t => {
       const { proxy } = await openProxiedBroker(t, { logFlush: 'os', logInternalFlush: 'os' })
-      const [early, late, closing] = [0, 1, 2].map(() => allWays.map(way => sceneOf(t, way, proxy.address))) as [Scene[], Scene[], Scene[]]
+      const [early, late, closing] = [0, 1, 2].map(() => allWays.map(way => sceneOf(t, way, proxy.address))) as [
+        Scene[],
+        Scene[],
+        Scene[]
+      ]
       const options = { timeoutMs: 2000 }
       const running = await Promise.all(early.map(async scene => await scene.held(scene.connect(options), {}, false)))
       await Promise.all(late.map(async scene => await scene.fill()))
@@ -221,9 +239,11 @@ t.test('waits', async t => {
     for (const way of groupWays) {
       t.test(way, async t => {
         const scene = sceneOf(t, way)
-        const failOnce = (text: string): (() => Promise<void>) => {
+        const failOnce = (text: string): () => Promise<void> => {
           let calls = 0
-          return async () => { if (++calls === 1) throw new Error(text) }
+          return async () => {
+            if (++calls === 1) throw new Error(text)
+          }
         }
         scene.hold = handlerWays.includes(way) ? failOnce('handler') : async () => {}
         const onError = async (error: unknown): Promise<void> => {
@@ -231,12 +251,21 @@ t.test('waits', async t => {
           throw new Error(`onError of ${way}`)
         }
         await scene.fill()
-        const { ended, close } = scene.start(scene.connect(), { retries: 1, onError, onAssigned: failOnce('onAssigned'), onRevoked: failOnce('onRevoked') })
+        const { ended, close } = scene.start(scene.connect(), {
+          retries: 1,
+          onError,
+          onAssigned: failOnce('onAssigned'),
+          onRevoked: failOnce('onRevoked')
+        })
         await finishAll(scene)
         await Promise.all([close(), ended])
         t.same(await scene.outcome(), allDone)
         const isReported = handlerWays.includes(way) && way !== 'retrying'
-        t.same(scene.errors.map(({ message }) => message), ['onAssigned', ...isReported ? ['handler'] : [], 'onRevoked'])
+        t.same(scene.errors.map(({ message }) => message), [
+          'onAssigned',
+          ...isReported ? ['handler'] : [],
+          'onRevoked'
+        ])
         t.ok(printed.calls.some(({ args }) => (args[1] as Error).message === `onError of ${way}`))
       })
     }
@@ -265,10 +294,14 @@ t.test('a backlog of handlers that compute: the event loop turns between them', 
 
 t.test('an event loop that is blocked for longer than the session: reported, and the message comes again', async t => {
   const all = allWays.map(way => sceneOf(t, way))
-  const running = await Promise.all(all.map(async scene => await scene.held(scene.connect(), { sessionTimeout: sessionMs }, false)))
+  const running = await Promise.all(
+    all.map(async scene => await scene.held(scene.connect(), { sessionTimeout: sessionMs }, false))
+  )
   blockEventLoop(sessionMs + 1500)
   await Promise.all(all.map(async (scene, i) => {
-    if (scene.way !== 'reader') await until(() => scene.errors.some(({ code }) => code === 'UNKNOWN_MEMBER_ID'), 'it is reported')
+    if (scene.way !== 'reader') {
+      await until(() => scene.errors.some(({ code }) => code === 'UNKNOWN_MEMBER_ID'), 'it is reported')
+    }
     scene.release()
     await finishAll(scene)
     await Promise.all([running[i]!.close(), running[i]!.ended])

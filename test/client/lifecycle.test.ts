@@ -8,7 +8,16 @@ function open (): { lifecycle: Lifecycle, steps: string[], work: PromiseWithReso
     steps.push('drain')
     await work.promise
   }
-  return { lifecycle: new Lifecycle({ drain, release: () => { steps.push('release') } }), steps, work }
+  return {
+    lifecycle: new Lifecycle({
+      drain,
+      release: () => {
+        steps.push('release')
+      }
+    }),
+    steps,
+    work
+  }
 }
 
 t.test('every close waits for the same drain, also one by a listener of the signal', async t => {

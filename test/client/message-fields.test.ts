@@ -34,13 +34,22 @@ async function storedHeaders (t: Test, broker: Broker, count: number): Promise<s
 
 function warningsOf (t: Test): string[] {
   const warnings: string[] = []
-  t.capture(process, 'emitWarning', (text: string) => { warnings.push(text) })
+  t.capture(process, 'emitWarning', (text: string) => {
+    warnings.push(text)
+  })
   return warnings
 }
 
 t.test('messages without a key start at a random partition, and each topic has its own rotation', async t => {
   const topicOf = (length: number): Parameters<PartitionChoice['choose']>[0] => ({
-    partitions: Array.from({ length }, (_, index) => ({ index, leader: 1, leaderEpoch: 0, replicas: [], inSync: [], offline: [] }))
+    partitions: Array.from({ length }, (_, index) => ({
+      index,
+      leader: 1,
+      leaderEpoch: 0,
+      replicas: [],
+      inSync: [],
+      offline: []
+    }))
   })
   const [orders, mails] = [topicOf(4), topicOf(4)]
   t.equal(new Set(Array.from({ length: 300 }, () => new PartitionChoice().choose(orders, null))).size, 4)
@@ -81,7 +90,10 @@ t.test('a message with a delay waits, in send, in a batch and in an ordered prod
   t.match(await delayed.query(sent.id!), { state: 'waiting', partition: 1 })
   const batch = await producer.sendBatch([{ topic, value: 'later', delay: '1h 30m' }, { topic, value: 'now' }])
   t.same(batch.map(({ id }) => id !== undefined), [true, false])
-  const ordered = await client.orderedProducer().sendMessageGroupBatch(topic, 'anna', [{ value: 'now' }, { value: 'later', delay: '1h' }])
+  const ordered = await client.orderedProducer().sendMessageGroupBatch(topic, 'anna', [
+    { value: 'now' },
+    { value: 'later', delay: '1h' }
+  ])
   t.equal(ordered[1]!.partition, ordered[0]!.partition)
   const unawaited = producer.send({ topic, value: 'soon', delay: 1 })
   await producer.flush()
@@ -99,11 +111,18 @@ t.test('a message with a delay waits, in send, in a batch and in an ordered prod
 t.test('a transaction delays messages in a topic that allows it, and fails in another', async t => {
   const { client } = await openNumbers(t)
   await client.admin().createTopic({ name: 'later', config: { 'ringmq.delay': 'true' } })
-  await client.producer().transaction(tx => { tx.send({ topic: 'later', value: 'x', delay: '1h' }) })
+  await client.producer().transaction(tx => {
+    tx.send({ topic: 'later', value: 'x', delay: '1h' })
+  })
   t.match(await client.delayedProducer().stats({ topic: 'later' }), { delivered: 0 })
   await client.producer().send({ topic: 'later', value: 'now' })
   t.equal(String((await read(client, 1, 'later'))[0]!.value), 'now')
-  await t.rejects(client.producer().transaction(tx => { tx.send({ topic, value: 'x', delay: '1h' }) }), { code: 'INVALID_CONFIG' })
+  await t.rejects(
+    client.producer().transaction(tx => {
+      tx.send({ topic, value: 'x', delay: '1h' })
+    }),
+    { code: 'INVALID_CONFIG' }
+  )
 })
 
 t.test('a field without effect gets one warning, and the message is sent', async t => {
@@ -115,7 +134,12 @@ t.test('a field without effect gets one warning, and the message is sent', async
   const twice = { topic, value: 'x', delay: '1h', partition: 0 }
   await client.delayedProducer().produceDelayed(twice, '1h', { ownId: 'a' })
   await client.delayedProducer().produceDelayedAfter({ topic, value: 'x' }, '6M' as '6m')
-  t.match(warnings, [/field header .* headers/, /field delay /, /partition of a delayed message with an ownId/, /6M means minutes/])
+  t.match(warnings, [
+    /field header .* headers/,
+    /field delay /,
+    /partition of a delayed message with an ownId/,
+    /6M means minutes/
+  ])
   t.equal(warnings.length, 4)
 })
 
@@ -123,11 +147,24 @@ t.test('a list repeats a header, and a message that is passed on keeps its repea
   const { client, broker } = await openNumbers(t)
   const message = { topic, value: 'x', headers: { via: ['a', Buffer.from('b'), null], none: [], one: 'c' } }
   const last = Buffer.from('b')
-  const consumed = { topic, value: 'x', offset: 0, headers: { via: last }, repeatedHeaders: { via: [Buffer.from('a'), last] } }
+  const consumed = {
+    topic,
+    value: 'x',
+    offset: 0,
+    headers: { via: last },
+    repeatedHeaders: { via: [Buffer.from('a'), last] }
+  }
   await client.producer().sendBatch([message, consumed, { ...consumed, headers: { via: 'new' } }])
   await client.delayedProducer().produceDelayedAfter(message, 0)
-  t.same(await storedHeaders(t, broker, 4), ['via=a via=b via=null one=c', 'via=a via=b', 'via=new', 'via=a via=b via=null one=c'])
-  await t.rejects(client.producer().send({ topic, value: 'x', headers: { via: [1 as never] } }), { code: 'INVALID_ARGUMENT' })
+  t.same(await storedHeaders(t, broker, 4), [
+    'via=a via=b via=null one=c',
+    'via=a via=b',
+    'via=new',
+    'via=a via=b via=null one=c'
+  ])
+  await t.rejects(client.producer().send({ topic, value: 'x', headers: { via: [1 as never] } }), {
+    code: 'INVALID_ARGUMENT'
+  })
 })
 
 t.test('serializers give producers their types, and keep the order with the plain producer', async t => {
@@ -138,11 +175,19 @@ t.test('serializers give producers their types, and keep the order with the plai
   const typed = client.producer({ serializers })
   await Promise.all([typed.send({ topic, key: 1, value: { item: 'a' } }), plain.send({ topic, value: 'plain' })])
   await typed.sendBatch([{ topic, key: 0, value: null }])
-  await typed.transaction(tx => { tx.send({ topic, value: { item: 'b' } }) })
+  await typed.transaction(tx => {
+    tx.send({ topic, value: { item: 'b' } })
+  })
   await client.orderedProducer({ serializers }).sendMessageGroupBatch(topic, 'anna', [{ value: { item: 'c' } }])
   await client.delayedProducer({ serializers }).produceDelayedAfter({ topic, key: 2, value: { item: 'd' } }, 0)
   t.same((await read(client, 7)).map(({ key, value }) => `${key} ${value}`), [
-    'null first', 'k1 {"item":"a"}', 'null plain', 'k0 null', 'null {"item":"b"}', 'anna {"item":"c"}', 'k2 {"item":"d"}'
+    'null first',
+    'k1 {"item":"a"}',
+    'null plain',
+    'k0 null',
+    'null {"item":"b"}',
+    'anna {"item":"c"}',
+    'k2 {"item":"d"}'
   ])
   // @ts-expect-error the value is not an order
   await t.rejects(typed.send({ topic, value: 1n }), { code: 'INVALID_ARGUMENT', cause: TypeError })
@@ -154,11 +199,16 @@ t.test('serializers give producers their types, and keep the order with the plai
 t.test('errors name their topic and hide passwords; settings and options take units', async t => {
   const { client } = await openNumbers(t)
   const admin = client.admin()
-  await t.rejects(client.producer().send({ topic: 'my orders', value: 'x' }), { code: 'INVALID_TOPIC_EXCEPTION', message: /my orders/ })
+  await t.rejects(client.producer().send({ topic: 'my orders', value: 'x' }), {
+    code: 'INVALID_TOPIC_EXCEPTION',
+    message: /my orders/
+  })
   await t.rejects(admin.getTopicInfo('missing'), { message: /missing/ })
   await t.rejects(admin.deleteTopic('missing'), { message: /missing/ })
   await t.rejects(admin.addPartitions(topic, 1), { message: /numbers/ })
-  t.throws(() => new RingMQ({ brokers: 'kafka://user:s3,cret@host:9092' }), { message: /"kafka:\/\/user:\*\*\*@host:9092"/ })
+  t.throws(() => new RingMQ({ brokers: 'kafka://user:s3,cret@host:9092' }), {
+    message: /"kafka:\/\/user:\*\*\*@host:9092"/
+  })
   t.doesNotThrow(() => new RingMQ({ brokers: 'host', timeoutMs: '2 minutes' }))
   await admin.createTopic({ name: 'kept', config: { 'retention.ms': '7d' } })
   await admin.alterTopic('kept', { 'max.message.bytes': '10MB' })
@@ -169,7 +219,9 @@ t.test('brokers know a program by its clientId', async t => {
   const { broker, client } = await openNumbers(t)
   const named = new RingMQ({ brokers: broker.address, clientId: 'billing-7' })
   const assigned = Promise.withResolvers<void>()
-  const running = named.consumer({ group: 'billing', topics: [topic], onAssigned: () => assigned.resolve() }).run(() => {})
+  const running = named.consumer({ group: 'billing', topics: [topic], onAssigned: () => assigned.resolve() }).run(
+    () => {}
+  )
   await assigned.promise
   t.match((await client.admin().getGroupInfo('billing'))!.members, [{ clientId: 'billing-7' }])
   await Promise.all([named.close(), running])

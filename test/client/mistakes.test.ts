@@ -14,7 +14,9 @@ const message = { topic: 'numbers', value: '1' }
 
 function warningsOf (t: Test): string[] {
   const warnings: string[] = []
-  t.capture(process, 'emitWarning', (text: string) => { warnings.push(text) })
+  t.capture(process, 'emitWarning', (text: string) => {
+    warnings.push(text)
+  })
   return warnings
 }
 

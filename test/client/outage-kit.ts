@@ -54,7 +54,7 @@ export class OutageProxy {
   /** Ends the outage. Connections that have lost bytes are reset, unless `keepLost` leaves them silent. */
   recover ({ keepLost = false } = {}): void {
     this.#state = 'up'
-    if (!keepLost) for (const client of this.#lost) client.resetAndDestroy()
+    if (!keepLost) { for (const client of this.#lost) client.resetAndDestroy() }
   }
 
   #accept (client: Socket): void {
@@ -74,7 +74,9 @@ export class OutageProxy {
       if (this.#state !== 'up') this.#lost.add(client)
       if (!this.#lost.has(client)) client.write(bytes)
     })
-    server.on('close', () => { if (this.#state === 'up' && !this.#lost.has(client)) client.end() })
+    server.on('close', () => {
+      if (this.#state === 'up' && !this.#lost.has(client)) client.end()
+    })
     client.on('close', () => {
       this.#clients.delete(client)
       this.#lost.delete(client)
@@ -84,7 +86,10 @@ export class OutageProxy {
 }
 
 /** A broker in this process that advertises the address of a proxy, so that all traffic of its clients passes there. */
-export async function openProxiedBroker (t: Test, options: BrokerOptions = {}): Promise<{ broker: Broker, proxy: OutageProxy }> {
+export async function openProxiedBroker (
+  t: Test,
+  options: BrokerOptions = {}
+): Promise<{ broker: Broker, proxy: OutageProxy }> {
   const proxy = await OutageProxy.open(t)
   const broker = await openBroker(t, { advertisedAddr: '127.0.0.1', advertisedPort: proxy.port, ...options })
   proxy.targetPort = Number(broker.address.split(':').at(-1))

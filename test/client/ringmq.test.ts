@@ -27,7 +27,11 @@ t.test('calls that were made before close() finish, also the first ones of a cli
     ordered: async client => await client.orderedProducer().sendSingleOrderedMessage('numbers', 'group', null, 'x'),
     admin: async client => await client.admin().listTopics(),
     fetch: async client => await client.reader({ topic: 'numbers' }).fetch({ partition: 0, offset: 0 }),
-    fail: async client => await client.deadLetters(deadLetters).handleFailedMessage({ ...message, partition: 0, offset: 0 }, new Error('no')),
+    fail: async client =>
+      await client.deadLetters(deadLetters).handleFailedMessage(
+        { ...message, partition: 0, offset: 0 },
+        new Error('no')
+      ),
     redrive: async client => await client.deadLetters(deadLetters).redrive({ all: true })
   }
   for (const [name, call] of Object.entries(calls)) {
@@ -35,7 +39,10 @@ t.test('calls that were made before close() finish, also the first ones of a cli
     await t.resolves(Promise.all([call(client), client.close(), client.close()]), name)
     await t.rejects(call(client), { code: 'CLOSED' }, name)
   }
-  t.equal((await observer.reader({ topic: 'numbers.readers.retry' }).fetch({ partition: 0, offset: 0 })).messages.length, 1)
+  t.equal(
+    (await observer.reader({ topic: 'numbers.readers.retry' }).fetch({ partition: 0, offset: 0 })).messages.length,
+    1
+  )
 })
 
 t.test('close() refuses wrong options, and can be a listener', async t => {
@@ -51,7 +58,9 @@ t.test('a close() that a handler starts but does not wait for resolves when the 
   const { client, raw } = await openNumbers(t)
   await put(raw, ['0'])
   let closed: Promise<void> | undefined
-  await client.consumer(group).forEach(() => { closed = client.close() })
+  await client.consumer(group).forEach(() => {
+    closed = client.close()
+  })
   await closed
   t.same(await committedBy(raw), [1])
 })

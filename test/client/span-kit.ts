@@ -1,5 +1,17 @@
 /** An OpenTelemetry SDK for this process, as its documentation sets one up. The spans stay in memory. */
-import { type Attributes, context, type ContextManager, type Link, propagation, type SpanContext, type SpanKind, type SpanStatus, type TextMapPropagator, trace, type TracerProvider } from '@opentelemetry/api'
+import {
+  type Attributes,
+  context,
+  type ContextManager,
+  type Link,
+  propagation,
+  type SpanContext,
+  type SpanKind,
+  type SpanStatus,
+  type TextMapPropagator,
+  trace,
+  type TracerProvider
+} from '@opentelemetry/api'
 import { until } from '../until.ts'
 
 export interface EndedSpan {
@@ -9,18 +21,18 @@ export interface EndedSpan {
   readonly attributes: Attributes
   readonly links: readonly Link[]
   readonly status: SpanStatus
-  spanContext (): SpanContext
+  spanContext(): SpanContext
 }
 
 /** What is used of the SDK, in the words of the API: whoever only checks the types of this project does not need it. */
 interface Sdk {
-  readonly AsyncLocalStorageContextManager: new () => ContextManager
-  readonly CompositePropagator: new (options: { propagators: TextMapPropagator[] }) => TextMapPropagator
-  readonly W3CTraceContextPropagator: new () => TextMapPropagator
-  readonly W3CBaggagePropagator: new () => TextMapPropagator
-  readonly InMemorySpanExporter: new () => { getFinishedSpans (): EndedSpan[], reset (): void }
-  readonly SimpleSpanProcessor: new (options: object) => object
-  readonly TracerProvider: new (options: { spanProcessors: object[] }) => TracerProvider
+  readonly AsyncLocalStorageContextManager: new() => ContextManager
+  readonly CompositePropagator: new(options: { propagators: TextMapPropagator[] }) => TextMapPropagator
+  readonly W3CTraceContextPropagator: new() => TextMapPropagator
+  readonly W3CBaggagePropagator: new() => TextMapPropagator
+  readonly InMemorySpanExporter: new() => { getFinishedSpans(): EndedSpan[], reset(): void }
+  readonly SimpleSpanProcessor: new(options: object) => object
+  readonly TracerProvider: new(options: { spanProcessors: object[] }) => TracerProvider
 }
 
 const packages = ['context-async-hooks', 'core', 'sdk-trace']
@@ -51,10 +63,15 @@ export class Spans {
 
 /** From now on this process has an SDK. */
 export async function startSdk (): Promise<Spans> {
-  const sdk = Object.assign({}, ...await Promise.all(packages.map(async name => await import(`@opentelemetry/${name}`)))) as Sdk
+  const sdk = Object.assign(
+    {},
+    ...await Promise.all(packages.map(async name => await import(`@opentelemetry/${name}`)))
+  ) as Sdk
   const exporter = new sdk.InMemorySpanExporter()
   context.setGlobalContextManager(new sdk.AsyncLocalStorageContextManager().enable())
-  propagation.setGlobalPropagator(new sdk.CompositePropagator({ propagators: [new sdk.W3CTraceContextPropagator(), new sdk.W3CBaggagePropagator()] }))
+  propagation.setGlobalPropagator(
+    new sdk.CompositePropagator({ propagators: [new sdk.W3CTraceContextPropagator(), new sdk.W3CBaggagePropagator()] })
+  )
   trace.setGlobalTracerProvider(new sdk.TracerProvider({ spanProcessors: [new sdk.SimpleSpanProcessor({ exporter })] }))
   return new Spans(exporter)
 }

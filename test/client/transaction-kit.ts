@@ -20,21 +20,38 @@ export interface FoundRecord {
 async function batchesIn (address: string, topic: string, isolation: Isolation): Promise<FetchedBatches[]> {
   const cluster = new Cluster({ brokers: [parseAddress(address)!], timeoutMs: 30_000 })
   try {
-    const { offsets } = await cluster.topicWithOffsets(topic, ({ partitions }) => partitions.map(({ index }) => index), isolation)
+    const { offsets } = await cluster.topicWithOffsets(
+      topic,
+      ({ partitions }) => partitions.map(({ index }) => index),
+      isolation
+    )
     const positions = Array.from(offsets, ([partition, { start, end }]) => ({ partition, offset: start, end }))
-    const found = await Array.fromAsync(readBatches(cluster, topic, positions, AbortSignal.timeout(60_000), { isolation }))
+    const found = await Array.fromAsync(
+      readBatches(cluster, topic, positions, AbortSignal.timeout(60_000), { isolation })
+    )
     return found.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
   } finally {
     cluster.close()
   }
 }
 
-const text = (bytes: Uint8Array | null): string | undefined => bytes === null ? undefined : Buffer.from(bytes).toString()
+const text = (bytes: Uint8Array | null): string | undefined =>
+  bytes === null ? undefined : Buffer.from(bytes).toString()
 
-export async function recordsIn (address: string, topic: string, isolation: Isolation = 'read-committed'): Promise<FoundRecord[]> {
-  return (await batchesIn(address, topic, isolation)).flatMap(batches => Array.from(messagesIn(batches), ({ key, value, headers, ...place }) => ({
-    ...place, partition: batches.partition, key: text(key), value: text(value), headers: Object.fromEntries(headers.map(({ key, value }) => [key, text(value)]))
-  })))
+export async function recordsIn (
+  address: string,
+  topic: string,
+  isolation: Isolation = 'read-committed'
+): Promise<FoundRecord[]> {
+  return (await batchesIn(address, topic, isolation)).flatMap(batches =>
+    Array.from(messagesIn(batches), ({ key, value, headers, ...place }) => ({
+      ...place,
+      partition: batches.partition,
+      key: text(key),
+      value: text(value),
+      headers: Object.fromEntries(headers.map(({ key, value }) => [key, text(value)]))
+    }))
+  )
 }
 
 export async function valuesIn (address: string, topic: string, isolation?: Isolation): Promise<string[]> {
@@ -45,7 +62,9 @@ export async function valuesIn (address: string, topic: string, isolation?: Isol
 export async function codecsIn (address: string, topic: string): Promise<number[]> {
   return (await batchesIn(address, topic, 'read-uncommitted')).flatMap(({ bytes }) => {
     const codecs: number[] = []
-    for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at)) if (!isControl(bytes, at)) codecs.push(codecOf(bytes, at))
+    for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
+      if (!isControl(bytes, at)) codecs.push(codecOf(bytes, at))
+    }
     return codecs
   })
 }
@@ -57,5 +76,7 @@ export function offerVersion1 (t: Test): void {
     const answer = await ask.call(this, api, version, request)
     return (api.name === 'apiVersions' ? { ...answer, finalizedFeatures: [] } : answer) as never
   }
-  t.teardown(() => { Connection.prototype.ask = ask })
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
 }

@@ -24,7 +24,9 @@ export class AskedProcess {
       if (refusal === undefined) call.resolve(answer)
       else call.reject(new Refusal(refusal))
     })
-    this.#child.stderr.setEncoding('utf8').on('data', (text: string) => { this.#errors = (this.#errors + text).slice(-2_000) })
+    this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      this.#errors = (this.#errors + text).slice(-2_000)
+    })
     this.#child.stdin.on('error', () => {})
     this.#gone = once(this.#child, 'close').catch(() => {}).then(() => {
       for (const call of this.#waiting) call.reject(new Error(`the client has ended: ${this.#errors}`))
@@ -39,8 +41,9 @@ export class AskedProcess {
   async ask (command: string, ...args: readonly unknown[]): Promise<unknown> {
     const call = Promise.withResolvers<unknown>()
     this.#waiting.push(call)
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) call.reject(new Error(`the client has ended: ${this.#errors}`))
-    else this.#child.stdin.write(`${JSON.stringify([command, ...args])}\n`)
+    if (this.#child.exitCode !== null || this.#child.signalCode !== null) {
+      call.reject(new Error(`the client has ended: ${this.#errors}`))
+    } else this.#child.stdin.write(`${JSON.stringify([command, ...args])}\n`)
     return await call.promise
   }
 
@@ -52,8 +55,16 @@ export class AskedProcess {
 
 /** A program that has the commands of {@link TransactionalProducer}. */
 export class AskedProducer extends AskedProcess implements TransactionalProducer {
-  async begin (): Promise<void> { await this.ask('begin') }
-  async send (topic: string, values: readonly string[]): Promise<void> { await this.ask('send', topic, ...values) }
-  async commit (): Promise<void> { await this.ask('commit') }
-  async abort (): Promise<void> { await this.ask('abort') }
+  async begin (): Promise<void> {
+    await this.ask('begin')
+  }
+  async send (topic: string, values: readonly string[]): Promise<void> {
+    await this.ask('send', topic, ...values)
+  }
+  async commit (): Promise<void> {
+    await this.ask('commit')
+  }
+  async abort (): Promise<void> {
+    await this.ask('abort')
+  }
 }

@@ -45,7 +45,10 @@ async function values (client: Client, broker: string): Promise<void> {
 async function codecs (client: Client, broker: string): Promise<void> {
   for (const codec of client.codecs) {
     const target = await newTopic(broker, 1)
-    const samples = Array.from({ length: 200 }, (_, index) => sample('k', `${codec} ${index} ${'again and '.repeat(20)}`))
+    const samples = Array.from(
+      { length: 200 },
+      (_, index) => sample('k', `${codec} ${index} ${'again and '.repeat(20)}`)
+    )
     await client.produce(target, samples, { codec })
     const batches = await storedBatches(target, samples.length)
     assert.deepEqual([...new Set(batches.map(batch => batch.codec))], [codec], 'the codec in the log')
@@ -92,10 +95,15 @@ async function group (client: Client, broker: string): Promise<void> {
   try {
     await spread(target, 40)
     const first = await join()
-    await until('the first member reads all', [first], () => first.assigned.length === partitionCount && received() === 40)
+    await until(
+      'the first member reads all',
+      [first],
+      () => first.assigned.length === partitionCount && received() === 40
+    )
 
     const second = await join()
-    const shared = (): boolean => first.assigned.length === 2 && second.assigned.length === 2 &&
+    const shared = (): boolean =>
+      first.assigned.length === 2 && second.assigned.length === 2 &&
       new Set([...first.assigned, ...second.assigned]).size === partitionCount
     await until('two members share the partitions', [first, second], shared)
     await spread(target, 40)
@@ -136,13 +144,21 @@ export function applies (check: string, client: Client): boolean {
   return (check !== 'file' || client.produceFile !== undefined) && (client.checks?.includes(check) ?? true)
 }
 
-export async function newTopic (broker: string, numPartitions: number, config: Readonly<Record<string, string>> = {}): Promise<Target> {
+export async function newTopic (
+  broker: string,
+  numPartitions: number,
+  config: Readonly<Record<string, string>> = {}
+): Promise<Target> {
   const topic = `clients-${randomUUID()}`
   const admin = quietKafka(broker).admin()
   await admin.connect()
   try {
     const configEntries = Object.entries(config).map(([name, value]) => ({ name, value }))
-    await admin.createTopics({ topics: [{ topic, numPartitions, replicationFactor: 1, configEntries }], waitForLeaders: true, timeout: 60_000 })
+    await admin.createTopics({
+      topics: [{ topic, numPartitions, replicationFactor: 1, configEntries }],
+      waitForLeaders: true,
+      timeout: 60_000
+    })
   } finally {
     await admin.disconnect()
   }
@@ -154,7 +170,10 @@ async function spread ({ broker, topic }: Target, count: number): Promise<void> 
   const producer = quietKafka(broker).producer({ allowAutoTopicCreation: false })
   await producer.connect()
   try {
-    await producer.send({ topic, messages: Array.from({ length: count }, (_, index) => ({ value: `${index}`, partition: index % partitionCount })) })
+    await producer.send({
+      topic,
+      messages: Array.from({ length: count }, (_, index) => ({ value: `${index}`, partition: index % partitionCount }))
+    })
   } finally {
     await producer.disconnect()
   }

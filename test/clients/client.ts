@@ -33,23 +33,23 @@ export interface Client {
   /** It has no way to leave out what is not committed. */
   readonly readsAll?: boolean
   /** False for records that this client has no way to express. */
-  canSend? (sample: Sample): boolean
+  canSend?(sample: Sample): boolean
   /** Installs or builds what it needs. @throws if the client cannot be had */
-  prepare (): Promise<void>
+  prepare(): Promise<void>
   /** Sends the records in order, to partition 0, and waits until all are acknowledged. */
-  produce (target: Target, samples: readonly Sample[], options?: ProduceOptions): Promise<void>
+  produce(target: Target, samples: readonly Sample[], options?: ProduceOptions): Promise<void>
   /** Reads `count` records from the start of partition 0, without a group if the client can. Left out: with the isolation that it has by default. */
-  consume (target: Target, count: number, isolation?: Isolation): Promise<Sample[]>
+  consume(target: Target, count: number, isolation?: Isolation): Promise<Sample[]>
   /** Starts a member that reads the topic from the beginning where nothing is committed. */
-  join? (target: Target, group: string): Promise<Member>
+  join?(target: Target, group: string): Promise<Member>
   /** Sends a text file, one record a line. */
-  produceFile? (target: Target, path: string): Promise<void>
+  produceFile?(target: Target, path: string): Promise<void>
   /** Writes the values of the first `count` records to a file, one a line. */
-  consumeFile? (target: Target, path: string, count: number): Promise<void>
+  consumeFile?(target: Target, path: string, count: number): Promise<void>
   /** It asks the coordinator to end transactions that nothing was written to; Kafka and RingMQ refuse that. */
   readonly endsEmpty?: boolean
   /** Opens a producer with a transactional id. */
-  transact? (broker: string, id: string, timeoutMs: number): Promise<TransactionalProducer>
+  transact?(broker: string, id: string, timeoutMs: number): Promise<TransactionalProducer>
   /** The words that start a program which copies a topic into another one, in transactions with the offsets of what it has read. */
   readonly chain?: Chain
   /** Checks that only this client has. */
@@ -68,18 +68,18 @@ export interface Link {
 export interface Chain {
   /** It cannot say as which member of the group it commits offsets, so two of them could do the same work. */
   readonly isAlone?: boolean
-  command (link: Link): Promise<readonly [string, ...string[]]>
+  command(link: Link): Promise<readonly [string, ...string[]]>
 }
 
 /** Each call waits for its end, and throws what the client does. */
 export interface TransactionalProducer {
   /** The first one fences earlier producers with the same id. */
-  begin (): Promise<void>
+  begin(): Promise<void>
   /** To partition 0, until all are acknowledged. */
-  send (topic: string, values: readonly string[]): Promise<void>
-  commit (): Promise<void>
-  abort (): Promise<void>
-  close (): Promise<void>
+  send(topic: string, values: readonly string[]): Promise<void>
+  commit(): Promise<void>
+  abort(): Promise<void>
+  close(): Promise<void>
 }
 
 /** A running member of a consumer group. */
@@ -126,7 +126,12 @@ export class Member {
 }
 
 /** Waits until the members are as `isThere` wants them. @throws if one fails, or with what they are like when the time is over */
-export async function until (what: string, members: readonly Member[], isThere: () => boolean, withinMs = 90_000): Promise<void> {
+export async function until (
+  what: string,
+  members: readonly Member[],
+  isThere: () => boolean,
+  withinMs = 90_000
+): Promise<void> {
   const done = Promise.withResolvers<void>()
   const look = (): void => {
     const failure = members.find(member => member.failure !== undefined)?.failure

@@ -8,4 +8,13 @@ import { platformatic } from './platformatic.ts'
 import { pythonClients } from './python.ts'
 import { ringmq } from './ringmq.ts'
 
-export const clients: readonly Client[] = [ringmq, kcat, kafkaJs, platformatic, ...goClients, java, olderJava, ...pythonClients]
+export const clients: readonly Client[] = [
+  ringmq,
+  kcat,
+  kafkaJs,
+  platformatic,
+  ...goClients,
+  java,
+  olderJava,
+  ...pythonClients
+]

@@ -41,12 +41,19 @@ function goClient (name: string, folder: string): Client {
     },
 
     async join ({ broker, topic }, group) {
-      return memberProcess({ command: program, args: ['member', broker, topic, group], leave: 'end-of-input', read: readEvents })
+      return memberProcess({
+        command: program,
+        args: ['member', broker, topic, group],
+        leave: 'end-of-input',
+        read: readEvents
+      })
     },
 
     transact: async (broker, id, timeoutMs) => new AskedProducer([program, 'transact', broker, id, String(timeoutMs)]),
 
-    chain: { command: async ({ broker, input, output, group, id }) => [program, 'chain', broker, input, output, group, id] },
+    chain: {
+      command: async ({ broker, input, output, group, id }) => [program, 'chain', broker, input, output, group, id]
+    },
 
     async produceFile ({ broker, topic }, path) {
       await runOnFiles(program, ['produce-file', broker, topic, path], { withinMs })

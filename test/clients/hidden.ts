@@ -27,8 +27,15 @@ const pauseMs = 3000
 export async function hidden (results: Results, clients: readonly Client[], directory: string): Promise<void> {
   await mkdir(directory)
   const first = await startOwnBroker(directory)
-  const topics = [await newTopic(first.address, 1), await newTopic(first.address, 1, { 'ringmq.delay': 'true' })] as const
-  const [between, behind] = await Promise.all(topics.map(async target => join(directory, 'data', 'topics', `${(await describe(target)).id.replaceAll('-', '')}-0`)))
+  const topics = [
+    await newTopic(first.address, 1),
+    await newTopic(first.address, 1, { 'ringmq.delay': 'true' })
+  ] as const
+  const [between, behind] = await Promise.all(
+    topics.map(async target =>
+      join(directory, 'data', 'topics', `${(await describe(target)).id.replaceAll('-', '')}-0`)
+    )
+  )
   await first.stop()
   await write(between!, ['first', many, 'second', Math.ceil(hugeBytes / bodyBytes), 'third'])
   await write(behind!, ['first', many])
@@ -36,11 +43,16 @@ export async function hidden (results: Results, clients: readonly Client[], dire
   try {
     const [passed, ended] = topics.map(({ topic }) => ({ topic, broker: broker.address })) as [Target, Target]
     // The broker looks at every batch first.
-    for (const target of [passed, ended]) await until(async () => await describe(target).then(({ partitions }) => partitions[0]!.leader >= 0, () => false))
+    for (const target of [passed, ended]) {
+      await until(async () => await describe(target).then(({ partitions }) => partitions[0]!.leader >= 0, () => false))
+    }
     const samples = ['first', 'second', 'third'].map(value => sample(null, value))
     const last = [sample(null, 'first')]
     for (const client of clients) {
-      await results.run(`${client.name}: hidden batches before messages`, async () => assert.deepEqual(await client.consume(passed, samples.length), samples))
+      await results.run(
+        `${client.name}: hidden batches before messages`,
+        async () => assert.deepEqual(await client.consume(passed, samples.length), samples)
+      )
       // The command line ends where the log does.
       if (client.join === undefined) continue
       await results.run(`${client.name}: hidden batches at the end of the log`, async () => {
@@ -83,7 +95,11 @@ async function write (directory: string, content: ReadonlyArray<string | number>
     if (typeof one === 'string') await log.append(buildBatch({ records: [{ value: one }], timestamp: Date.now() }))
     else {
       const bytes = one === many ? 100 : bodyBytes
-      const batch = frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, { type, offsets: 3, timestampMs: Date.now() })
+      const batch = frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, {
+        type,
+        offsets: 3,
+        timestampMs: Date.now()
+      })
       for (let i = 0; i < one; i++) await log.append(batch)
     }
   }

@@ -14,7 +14,9 @@ export function testInProcess (client: Client): void {
     t.teardown(async () => await broker?.close())
     await client.prepare()
     for (const [name, check] of Object.entries(checks)) {
-      if (name !== 'file' && applies(name, client)) await t.resolves(check(client, given ?? broker!.address, noFile), name)
+      if (name !== 'file' && applies(name, client)) {
+        await t.resolves(check(client, given ?? broker!.address, noFile), name)
+      }
     }
   })
 }

@@ -27,17 +27,45 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
       return `${pairs === '' ? nullText : pairs}\t${key ?? nullText}\t${value ?? nullText}\n`
     })
     await run('consoleProducer', [
-      '--bootstrap-server', broker, '--topic', topic, '--compression-codec', codec,
+      '--bootstrap-server',
+      broker,
+      '--topic',
+      topic,
+      '--compression-codec',
+      codec,
       // Without it the tool sends again after 1.5 s: on a busy machine records would be there twice.
-      '--command-property', `enable.idempotence=${idempotent}`, '--request-timeout-ms', '30000',
-      '--reader-property', 'parse.headers=true', '--reader-property', 'parse.key=true', '--reader-property', `null.marker=${nullText}`
+      '--command-property',
+      `enable.idempotence=${idempotent}`,
+      '--request-timeout-ms',
+      '30000',
+      '--reader-property',
+      'parse.headers=true',
+      '--reader-property',
+      'parse.key=true',
+      '--reader-property',
+      `null.marker=${nullText}`
     ], { input: lines.join(''), classpath })
   },
 
   async consume ({ broker, topic }, count, isolation = 'read_uncommitted') {
     const stdout = await run('consoleConsumer', [
-      '--bootstrap-server', broker, '--topic', topic, '--partition', '0', '--offset', 'earliest', '--max-messages', String(count), '--timeout-ms', '60000', '--isolation-level', isolation,
-      ...['print.headers=true', 'print.key=true', `null.literal=${nullText}`].flatMap(property => ['--formatter-property', property])
+      '--bootstrap-server',
+      broker,
+      '--topic',
+      topic,
+      '--partition',
+      '0',
+      '--offset',
+      'earliest',
+      '--max-messages',
+      String(count),
+      '--timeout-ms',
+      '60000',
+      '--isolation-level',
+      isolation,
+      ...['print.headers=true', 'print.key=true', `null.literal=${nullText}`].flatMap(
+        property => ['--formatter-property', property]
+      )
     ], { classpath })
     return stdout.split('\n').filter(line => line !== '').map(readRecord)
   },
@@ -45,21 +73,51 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
   async join ({ broker, topic }: Target, group): Promise<Member> {
     return memberProcess({
       command: 'java',
-      args: ['-Xmx256m', '-cp', [...classpath, await kafkaClasspath()].join(':'), 'org.apache.kafka.tools.VerifiableConsumer', '--bootstrap-server', broker, '--topic', topic, '--group-id', group,
-        '--group-protocol', 'classic', '--reset-policy', 'earliest', '--session-timeout', '10000', '--verbose'],
+      args: [
+        '-Xmx256m',
+        '-cp',
+        [...classpath, await kafkaClasspath()].join(':'),
+        'org.apache.kafka.tools.VerifiableConsumer',
+        '--bootstrap-server',
+        broker,
+        '--topic',
+        topic,
+        '--group-id',
+        group,
+        '--group-protocol',
+        'classic',
+        '--reset-policy',
+        'earliest',
+        '--session-timeout',
+        '10000',
+        '--verbose'
+      ],
       leave: 'SIGTERM',
       read: readEvent
     })
   },
 
   transact: async (broker, id, timeoutMs) =>
-    new AskedProducer(['java', '-Xmx256m', '-cp', [...classpath, classes, await kafkaClasspath()].join(':'), 'Transact', broker, id, String(timeoutMs)])
+    new AskedProducer([
+      'java',
+      '-Xmx256m',
+      '-cp',
+      [...classpath, classes, await kafkaClasspath()].join(':'),
+      'Transact',
+      broker,
+      id,
+      String(timeoutMs)
+    ])
 })
 
 let compiled: Promise<unknown> | undefined
 /** Once for both clients, which are prepared at the same time. */
-const compile = async (): Promise<unknown> => await (compiled ??= kafkaClasspath().then(async classpath =>
-  await runProgram('javac', ['-cp', classpath, '-d', classes, join(import.meta.dirname, 'java', 'Transact.java')], { withinMs: 600_000 })))
+const compile = async (): Promise<unknown> =>
+  await (compiled ??= kafkaClasspath().then(async classpath =>
+    await runProgram('javac', ['-cp', classpath, '-d', classes, join(import.meta.dirname, 'java', 'Transact.java')], {
+      withinMs: 600_000
+    })
+  ))
 
 export const java: Client = {
   name: 'java',
@@ -70,9 +128,32 @@ export const java: Client = {
   },
 
   chain: {
-    command: async ({ broker, input, output, group, id }) => ['java', '-Xmx256m', '-cp', await kafkaClasspath(), 'org.apache.kafka.tools.TransactionalMessageCopier', '--broker-list', broker,
-      '--input-topic', input, '--input-partition', '0', '--output-topic', output, '--consumer-group', group, '--transactional-id', id,
-      '--group-mode', '--use-group-metadata', '--enable-random-aborts', '--transaction-size', '20', '--transaction-timeout', '10000']
+    command: async ({ broker, input, output, group, id }) => [
+      'java',
+      '-Xmx256m',
+      '-cp',
+      await kafkaClasspath(),
+      'org.apache.kafka.tools.TransactionalMessageCopier',
+      '--broker-list',
+      broker,
+      '--input-topic',
+      input,
+      '--input-partition',
+      '0',
+      '--output-topic',
+      output,
+      '--consumer-group',
+      group,
+      '--transactional-id',
+      id,
+      '--group-mode',
+      '--use-group-metadata',
+      '--enable-random-aborts',
+      '--transaction-size',
+      '20',
+      '--transaction-timeout',
+      '10000'
+    ]
   },
 
   extra: { topics, performance }
@@ -87,7 +168,13 @@ export const olderJava: Client = {
   async prepare () {
     await compile()
     if (!existsSync(olderJar)) {
-      await runProgram('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=org.apache.kafka:kafka-clients:${olderJavaVersion}`, `-DoutputDirectory=${dirname(olderJar)}`], { withinMs: 600_000 })
+      await runProgram('mvn', [
+        '-q',
+        '-B',
+        'dependency:copy',
+        `-Dartifact=org.apache.kafka:kafka-clients:${olderJavaVersion}`,
+        `-DoutputDirectory=${dirname(olderJar)}`
+      ], { withinMs: 600_000 })
     }
   }
 }
@@ -95,9 +182,13 @@ export const olderJava: Client = {
 /** kafka-topics: create, list, describe, delete. */
 async function topics ({ broker, topic }: Target): Promise<void> {
   const name = `${topic}-made-by-java`
-  const command = async (...args: string[]): Promise<string> => await run('topics', ['--bootstrap-server', broker, ...args])
+  const command = async (...args: string[]): Promise<string> =>
+    await run('topics', ['--bootstrap-server', broker, ...args])
   const list = async (): Promise<string[]> => (await command('--list')).split('\n')
-  assert.match(await command('--create', '--topic', name, '--partitions', '3', '--replication-factor', '1'), new RegExp(`Created topic ${name}`))
+  assert.match(
+    await command('--create', '--topic', name, '--partitions', '3', '--replication-factor', '1'),
+    new RegExp(`Created topic ${name}`)
+  )
   assert.ok((await list()).includes(name))
   const description = await command('--describe', '--topic', name)
   assert.match(description, /PartitionCount: 3\s+ReplicationFactor: 1/)
@@ -110,33 +201,74 @@ async function topics ({ broker, topic }: Target): Promise<void> {
 /** Both performance tools: what goes in comes out, without errors. */
 async function performance ({ broker, topic }: Target): Promise<void> {
   const records = 50_000
-  const produced = await run('producerPerformance', ['--topic', topic, '--num-records', String(records), '--record-size', '1000', '--throughput', '-1',
-    '--bootstrap-server', broker, '--command-property', 'acks=all', 'enable.idempotence=true'])
+  const produced = await run('producerPerformance', [
+    '--topic',
+    topic,
+    '--num-records',
+    String(records),
+    '--record-size',
+    '1000',
+    '--throughput',
+    '-1',
+    '--bootstrap-server',
+    broker,
+    '--command-property',
+    'acks=all',
+    'enable.idempotence=true'
+  ])
   assert.match(produced, new RegExp(`^${records} records sent`, 'm'))
-  const consumed = await run('consumerPerformance', ['--bootstrap-server', broker, '--topic', topic, '--num-records', String(records), '--timeout', '60000'])
+  const consumed = await run('consumerPerformance', [
+    '--bootstrap-server',
+    broker,
+    '--topic',
+    topic,
+    '--num-records',
+    String(records),
+    '--timeout',
+    '60000'
+  ])
   // start.time, end.time, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, …
   const figures = consumed.trim().split('\n').at(-1)!.split(', ')
   assert.equal(Number(figures[4]), records, consumed)
 }
 
-async function run (tool: keyof typeof kafkaTool, args: readonly string[], options: KafkaToolOptions = {}): Promise<string> {
+async function run (
+  tool: keyof typeof kafkaTool,
+  args: readonly string[],
+  options: KafkaToolOptions = {}
+): Promise<string> {
   const { stdout } = await runKafkaTool(tool, args, { ...options, heapMegabytes: 256 })
   return stdout
 }
 
 function readRecord (line: string): Sample {
-  const [headers, key, value] = line.split('\t').map(text => text === nullText ? null : text) as [string, string | null, string | null]
+  const [headers, key, value] = line.split('\t').map(text => text === nullText ? null : text) as [
+    string,
+    string | null,
+    string | null
+  ]
   const pairs = headers === 'NO_HEADERS' ? [] : headers.split(',').map(pair => pair.split(':') as [string, string])
   return { key, value, headers: pairs.map(([name, value]) => [name, value === nullText ? null : value]) }
 }
 
 function readEvent (line: string, member: Member): void {
   if (!line.startsWith('{')) return
-  const event = JSON.parse(line) as { name: string, partitions?: { partition: number }[], offsets?: { partition: number, offset: number }[], success?: boolean, partition?: number, offset?: number }
+  const event = JSON.parse(line) as {
+    name: string
+    partitions?: { partition: number }[]
+    offsets?: { partition: number, offset: number }[]
+    success?: boolean
+    partition?: number
+    offset?: number
+  }
   if (event.name === 'record_data') member.take(event.partition!, event.offset!)
-  else if (event.name === 'offsets_committed' && event.success === true) for (const { partition, offset } of event.offsets!) member.commit(partition, offset)
-  else if (event.name === 'partitions_assigned') member.assign([...member.assigned, ...event.partitions!.map(({ partition }) => partition)])
-  else if (event.name === 'partitions_revoked') {
+  else if (event.name === 'offsets_committed' && event.success === true) {
+    for (const { partition, offset } of event.offsets!) {
+      member.commit(partition, offset)
+    }
+  } else if (event.name === 'partitions_assigned') {
+    member.assign([...member.assigned, ...event.partitions!.map(({ partition }) => partition)])
+  } else if (event.name === 'partitions_revoked') {
     const gone = new Set(event.partitions!.map(({ partition }) => partition))
     member.assign(member.assigned.filter(partition => !gone.has(partition)))
   }

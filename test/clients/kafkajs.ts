@@ -12,7 +12,13 @@ const { CompressionCodecs, CompressionTypes } = kafkajs
 const bytesMax = 1 << 26
 const linesPerSend = 2_000
 
-const types = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP, snappy: CompressionTypes.Snappy, lz4: CompressionTypes.LZ4, zstd: CompressionTypes.ZSTD }
+const types = {
+  none: CompressionTypes.None,
+  gzip: CompressionTypes.GZIP,
+  snappy: CompressionTypes.Snappy,
+  lz4: CompressionTypes.LZ4,
+  zstd: CompressionTypes.ZSTD
+}
 
 export const kafkaJs: Client = {
   name: 'kafkajs',
@@ -30,7 +36,11 @@ export const kafkaJs: Client = {
   },
 
   async produce ({ broker, topic }, samples, { codec = 'none', idempotent = false } = {}) {
-    const producer = quietKafka(broker).producer({ idempotent, maxInFlightRequests: idempotent ? 1 : 5, allowAutoTopicCreation: false })
+    const producer = quietKafka(broker).producer({
+      idempotent,
+      maxInFlightRequests: idempotent ? 1 : 5,
+      allowAutoTopicCreation: false
+    })
     await producer.connect()
     try {
       const perSend = idempotent ? 100 : samples.length
@@ -45,34 +55,56 @@ export const kafkaJs: Client = {
 
   async consume (target, count, isolation) {
     const samples: Sample[] = []
-    await consume(target, count, async message => { samples.push(fromMessage(message)) }, isolation)
+    await consume(target, count, async message => {
+      samples.push(fromMessage(message))
+    }, isolation)
     return samples
   },
 
   async join ({ broker, topic }, groupId) {
-    const consumer = quietKafka(broker).consumer({ groupId, sessionTimeout: 10_000, heartbeatInterval: 500, rebalanceTimeout: 20_000, maxWaitTimeInMs: 200 })
+    const consumer = quietKafka(broker).consumer({
+      groupId,
+      sessionTimeout: 10_000,
+      heartbeatInterval: 500,
+      rebalanceTimeout: 20_000,
+      maxWaitTimeInMs: 200
+    })
     const member = new Member(async () => await consumer.disconnect())
     consumer.on('consumer.group_join', ({ payload }) => member.assign(payload.memberAssignment[topic] ?? []))
     consumer.on('consumer.commit_offsets', ({ payload }) => {
-      for (const { partition, offset } of payload.topics.flatMap(({ partitions }) => partitions)) member.commit(partition, Number(offset))
+      for (const { partition, offset } of payload.topics.flatMap(({ partitions }) => partitions)) {
+        member.commit(partition, Number(offset))
+      }
     })
     // After some errors it starts again by itself.
-    consumer.on('consumer.crash', ({ payload }) => { if (!payload.restart) member.fail(payload.error) })
+    consumer.on('consumer.crash', ({ payload }) => {
+      if (!payload.restart) member.fail(payload.error)
+    })
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: true })
-    await consumer.run({ eachMessage: async ({ partition, message }) => member.take(partition, Number(message.offset)) })
+    await consumer.run({
+      eachMessage: async ({ partition, message }) => member.take(partition, Number(message.offset))
+    })
     return member
   },
 
   async transact (broker, transactionalId, transactionTimeout) {
-    const producer = quietKafka(broker).producer({ transactionalId, transactionTimeout, idempotent: true, maxInFlightRequests: 1, allowAutoTopicCreation: false })
+    const producer = quietKafka(broker).producer({
+      transactionalId,
+      transactionTimeout,
+      idempotent: true,
+      maxInFlightRequests: 1,
+      allowAutoTopicCreation: false
+    })
     let transaction: Transaction | undefined
     return {
       begin: async () => {
         await producer.connect()
         transaction = await producer.transaction()
       },
-      send: async (topic, values) => { await transaction!.send({ topic, messages: values.map(value => ({ value, partition: 0 })) }) },
+      send: async (topic, values) => {
+        await transaction!.send({ topic, messages: values.map(value => ({ value, partition: 0 })) })
+      },
       commit: async () => await transaction!.commit(),
       abort: async () => await transaction!.abort(),
       close: async () => await producer.disconnect()
@@ -81,7 +113,15 @@ export const kafkaJs: Client = {
 
   chain: {
     isAlone: true,
-    command: async ({ broker, input, output, group, id }) => [process.execPath, join(import.meta.dirname, 'transactions/chain-of-kafkajs.mjs'), broker, input, output, group, id]
+    command: async ({ broker, input, output, group, id }) => [
+      process.execPath,
+      join(import.meta.dirname, 'transactions/chain-of-kafkajs.mjs'),
+      broker,
+      input,
+      output,
+      group,
+      id
+    ]
   },
 
   async produceFile ({ broker, topic }, path) {
@@ -115,11 +155,23 @@ export const kafkaJs: Client = {
 }
 
 /** kafkajs reads through a group only, so this makes one that nobody else has. */
-async function consume ({ broker, topic }: Target, count: number, each: (message: KafkaMessage) => Promise<void>, isolation?: Isolation): Promise<void> {
-  const consumer = quietKafka(broker).consumer({ groupId: `reader-of-${topic}`, allowAutoTopicCreation: false, readUncommitted: isolation === 'read_uncommitted' })
+async function consume (
+  { broker, topic }: Target,
+  count: number,
+  each: (message: KafkaMessage) => Promise<void>,
+  isolation?: Isolation
+): Promise<void> {
+  const consumer = quietKafka(broker).consumer({
+    groupId: `reader-of-${topic}`,
+    allowAutoTopicCreation: false,
+    readUncommitted: isolation === 'read_uncommitted'
+  })
   const done = Promise.withResolvers<void>()
   consumer.on('consumer.crash', ({ payload }) => done.reject(payload.error))
-  const timer = setTimeout(() => done.reject(new Error(`not within two minutes: ${count} records, ${seen} came`)), 120_000)
+  const timer = setTimeout(
+    () => done.reject(new Error(`not within two minutes: ${count} records, ${seen} came`)),
+    120_000
+  )
   let seen = 0
   try {
     await consumer.connect()
@@ -142,11 +194,22 @@ async function consume ({ broker, topic }: Target, count: number, each: (message
 function toMessage ({ key, value, headers }: Sample): Message {
   const byName: Record<string, string[]> = {}
   for (const [name, value] of headers) (byName[name] ??= []).push(value as string)
-  return { key, value, partition: 0, headers: Object.fromEntries(Object.entries(byName).map(([name, values]) => [name, values.length === 1 ? values[0] : values])) }
+  return {
+    key,
+    value,
+    partition: 0,
+    headers: Object.fromEntries(
+      Object.entries(byName).map(([name, values]) => [name, values.length === 1 ? values[0] : values])
+    )
+  }
 }
 
 function fromMessage ({ key, value, headers = {} }: KafkaMessage): Sample {
-  return { key: key?.toString() ?? null, value: value?.toString() ?? null, headers: Object.entries(headers).flatMap(([name, value]) => headerPairs(name, value)) }
+  return {
+    key: key?.toString() ?? null,
+    value: value?.toString() ?? null,
+    headers: Object.entries(headers).flatMap(([name, value]) => headerPairs(name, value))
+  }
 }
 
 function headerPairs (name: string, value: IHeaders[string]): [string, string | null][] {

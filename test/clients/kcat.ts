@@ -14,10 +14,16 @@ export const kcat: Client = {
   async prepare () {
     const isThere = await runProgram('kcat', ['-V'], { withinMs }).then(() => true, () => false)
     if (isThere) return
-    await runProgram('apt-get', ['install', '-y', 'kcat'], { withinMs: 600_000, env: { DEBIAN_FRONTEND: 'noninteractive' } })
+    await runProgram('apt-get', ['install', '-y', 'kcat'], {
+      withinMs: 600_000,
+      env: { DEBIAN_FRONTEND: 'noninteractive' }
+    })
       .catch(async () => {
         await runProgram('apt-get', ['update'], { withinMs: 600_000 })
-        await runProgram('apt-get', ['install', '-y', 'kcat'], { withinMs: 600_000, env: { DEBIAN_FRONTEND: 'noninteractive' } })
+        await runProgram('apt-get', ['install', '-y', 'kcat'], {
+          withinMs: 600_000,
+          env: { DEBIAN_FRONTEND: 'noninteractive' }
+        })
       })
   },
 
@@ -25,19 +31,42 @@ export const kcat: Client = {
     // One call for each run of records that need the same flags.
     const runs: { flags: string[], input: string }[] = []
     for (const { key, value, headers } of samples) {
-      const flags = [...(key === null ? [] : ['-K', '\t']), ...(value === null ? ['-Z'] : []), ...headers.flatMap(([name, value]) => ['-H', `${name}=${value}`])]
+      const flags = [
+        ...(key === null ? [] : ['-K', '\t']),
+        ...(value === null ? ['-Z'] : []),
+        ...headers.flatMap(([name, value]) => ['-H', `${name}=${value}`])
+      ]
       const line = `${key === null ? '' : `${key}\t`}${value ?? ''}\n`
       const last = runs.at(-1)
       if (last !== undefined && last.flags.join() === flags.join()) last.input += line
       else runs.push({ flags, input: line })
     }
     for (const { flags, input } of runs) {
-      await runProgram('kcat', ['-P', '-b', broker, '-t', topic, '-p', '0', ...settings(options), ...flags], { withinMs, input })
+      await runProgram('kcat', ['-P', '-b', broker, '-t', topic, '-p', '0', ...settings(options), ...flags], {
+        withinMs,
+        input
+      })
     }
   },
 
   async consume ({ broker, topic }, count, isolation = 'read_committed') {
-    const args = ['-C', '-b', broker, '-t', topic, '-p', '0', '-o', 'beginning', '-c', String(count), '-q', '-J', '-X', `isolation.level=${isolation}`]
+    const args = [
+      '-C',
+      '-b',
+      broker,
+      '-t',
+      topic,
+      '-p',
+      '0',
+      '-o',
+      'beginning',
+      '-c',
+      String(count),
+      '-q',
+      '-J',
+      '-X',
+      `isolation.level=${isolation}`
+    ]
     const { stdout } = await runProgram('kcat', args, { withinMs })
     return stdout.split('\n').filter(Boolean).map(readRecord)
   },
@@ -52,7 +81,9 @@ export const kcat: Client = {
         if (record !== null) return member.take(Number(record[1]), Number(record[2]))
         if (line.includes('revoked:')) return member.assign([])
         const [, assigned] = line.split('assigned:')
-        if (assigned !== undefined) member.assign(Array.from(assigned.matchAll(/\[(\d+)\]/g), match => Number(match[1])))
+        if (assigned !== undefined) {
+          member.assign(Array.from(assigned.matchAll(/\[(\d+)\]/g), match => Number(match[1])))
+        }
       }
     })
   },
@@ -62,16 +93,30 @@ export const kcat: Client = {
   },
 
   async consumeFile ({ broker, topic }: Target, path, count) {
-    await runOnFiles('kcat', ['-C', '-b', broker, '-t', topic, '-p', '0', '-o', 'beginning', '-c', String(count), '-q'], { output: path, withinMs })
+    await runOnFiles(
+      'kcat',
+      ['-C', '-b', broker, '-t', topic, '-p', '0', '-o', 'beginning', '-c', String(count), '-q'],
+      { output: path, withinMs }
+    )
   }
 }
 
 function settings ({ codec, idempotent }: ProduceOptions): string[] {
-  return [...(codec === undefined ? [] : ['-z', codec]), ...(idempotent === true ? ['-X', 'enable.idempotence=true', '-X', 'batch.num.messages=100'] : [])]
+  return [
+    ...(codec === undefined ? [] : ['-z', codec]),
+    ...(idempotent === true ? ['-X', 'enable.idempotence=true', '-X', 'batch.num.messages=100'] : [])
+  ]
 }
 
 function readRecord (line: string): Sample {
-  const { key, payload, headers = [] } = JSON.parse(line) as { key: string | null, payload: string | null, headers?: string[] }
-  const pairs = Array.from({ length: headers.length / 2 }, (_, index) => [headers[index * 2]!, headers[index * 2 + 1]!] as const)
+  const { key, payload, headers = [] } = JSON.parse(line) as {
+    key: string | null
+    payload: string | null
+    headers?: string[]
+  }
+  const pairs = Array.from(
+    { length: headers.length / 2 },
+    (_, index) => [headers[index * 2]!, headers[index * 2 + 1]!] as const
+  )
   return { key, value: payload, headers: pairs }
 }

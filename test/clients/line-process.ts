@@ -19,7 +19,10 @@ export interface MemberProcess {
 
 /** Starts a program that joins a group. Closing the member ends the program in its own way, and by force after 30 seconds. */
 export function memberProcess ({ command, args, env, leave, read }: MemberProcess): Member {
-  const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'], env: { ...process.env, ...env } }) as ChildProcessByStdio<Writable, Readable, Readable>
+  const child = spawn(command, args, {
+    stdio: ['pipe', 'pipe', 'pipe'],
+    env: { ...process.env, ...env }
+  }) as ChildProcessByStdio<Writable, Readable, Readable>
   adopt(child)
   const gone = once(child, 'close').catch(() => {})
   let closing = false
@@ -40,7 +43,9 @@ export function memberProcess ({ command, args, env, leave, read }: MemberProces
   }
   child.stdin.on('error', () => {})
   child.once('error', error => member.fail(error))
-  child.once('close', code => { if (!closing) member.fail(new Error(`${command} ended with ${code}: ${tail}`)) })
+  child.once('close', code => {
+    if (!closing) member.fail(new Error(`${command} ended with ${code}: ${tail}`))
+  })
   return member
 }
 
@@ -65,13 +70,19 @@ export function fromJsonLines (text: string): Sample[] {
 }
 
 /** Runs a program from file to file: what it reads and writes does not pass through this process. @throws unless it ends with 0 in time */
-export async function runOnFiles (command: string, args: readonly string[], files: { input?: string, output?: string, withinMs: number }): Promise<void> {
+export async function runOnFiles (
+  command: string,
+  args: readonly string[],
+  files: { input?: string, output?: string, withinMs: number }
+): Promise<void> {
   const input = files.input === undefined ? 'ignore' as const : openSync(files.input, 'r')
   const output = files.output === undefined ? 'ignore' as const : openSync(files.output, 'w')
   try {
     const child = adopt(spawn(command, args, { stdio: [input, output, 'pipe'] }))
     let errors = ''
-    child.stderr!.setEncoding('utf8').on('data', (text: string) => { errors = (errors + text).slice(-2_000) })
+    child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+      errors = (errors + text).slice(-2_000)
+    })
     const timer = setTimeout(() => child.kill('SIGKILL'), files.withinMs)
     const [code, signal] = await once(child, 'close') as [number | null, string | null]
     clearTimeout(timer)

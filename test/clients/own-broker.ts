@@ -13,7 +13,7 @@ export interface OwnBroker {
   readonly address: string
   /** HOST:PORT for clients of beanstalkd. */
   readonly jobsAddress: string
-  stop (): Promise<void>
+  stop(): Promise<void>
 }
 
 /** Starts it with its data in `directory` and more `flags`, and returns when it answers. */
@@ -21,11 +21,24 @@ export async function startOwnBroker (directory: string, flags: readonly string[
   const port = await freePort()
   const jobsPort = await freePort()
   const [command, ...words] = startCommand()
-  const server = await Server.start({
-    name: 'ringmq',
-    command: command!,
-    args: [...words, '--bind-port', String(port), '--jobs-port', String(jobsPort), '--data-dir', join(directory, 'data'), ...flags],
-    logFile: join(directory, 'broker.log')
-  }, async () => await answersKafka(port), startsWithinMs)
+  const server = await Server.start(
+    {
+      name: 'ringmq',
+      command: command!,
+      args: [
+        ...words,
+        '--bind-port',
+        String(port),
+        '--jobs-port',
+        String(jobsPort),
+        '--data-dir',
+        join(directory, 'data'),
+        ...flags
+      ],
+      logFile: join(directory, 'broker.log')
+    },
+    async () => await answersKafka(port),
+    startsWithinMs
+  )
   return { address: `127.0.0.1:${port}`, jobsAddress: `127.0.0.1:${jobsPort}`, stop: async () => await server.stop() }
 }

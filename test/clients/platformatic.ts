@@ -1,7 +1,15 @@
 /** @platformatic/kafka, in this process. */
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { Consumer, type Message, MessagesStreamFallbackModes, MessagesStreamModes, Producer, stringDeserializer, stringSerializer } from '@platformatic/kafka'
+import {
+  Consumer,
+  type Message,
+  MessagesStreamFallbackModes,
+  MessagesStreamModes,
+  Producer,
+  stringDeserializer,
+  stringSerializer
+} from '@platformatic/kafka'
 import { type Client, Member, type Sample } from './client.ts'
 
 type Text = string | null
@@ -33,7 +41,13 @@ export const platformatic: Client = {
     try {
       const perSend = idempotent ? 100 : samples.length
       for (let start = 0; start < samples.length; start += perSend) {
-        const messages = samples.slice(start, start + perSend).map(({ key, value, headers }) => ({ topic, partition: 0, key, value, headers: new Map(headers) }))
+        const messages = samples.slice(start, start + perSend).map(({ key, value, headers }) => ({
+          topic,
+          partition: 0,
+          key,
+          value,
+          headers: new Map(headers)
+        }))
         await producer.send({ messages, compression: codec, acks: -1 })
       }
     } finally {
@@ -46,8 +60,17 @@ export const platformatic: Client = {
     const samples: Sample[] = []
     const isolationLevel = isolation === undefined ? {} : { isolationLevel: isolation === 'read_committed' ? 1 : 0 }
     try {
-      const stream = await consumer.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST, autocommit: false, maxWaitTime: 500, ...isolationLevel })
-      const timer = setTimeout(() => stream.destroy(new Error(`not within a minute: ${count} records, ${samples.length} came`)), 60_000)
+      const stream = await consumer.consume({
+        topics: [topic],
+        mode: MessagesStreamModes.EARLIEST,
+        autocommit: false,
+        maxWaitTime: 500,
+        ...isolationLevel
+      })
+      const timer = setTimeout(
+        () => stream.destroy(new Error(`not within a minute: ${count} records, ${samples.length} came`)),
+        60_000
+      )
       for await (const message of stream) {
         samples.push(toSample(message))
         if (samples.length === count) break
@@ -61,18 +84,40 @@ export const platformatic: Client = {
 
   async transact (broker, transactionalId, timeout) {
     // Its time-out for requests is that of transactions too.
-    const producer = new Producer<Text, Text, Text, Text>({ clientId, bootstrapBrokers: broker.split(','), serializers, idempotent: true, transactionalId, timeout, retries: 5 })
+    const producer = new Producer<Text, Text, Text, Text>({
+      clientId,
+      bootstrapBrokers: broker.split(','),
+      serializers,
+      idempotent: true,
+      transactionalId,
+      timeout,
+      retries: 5
+    })
     let transaction: Awaited<ReturnType<typeof producer.beginTransaction>> | undefined
     return {
-      begin: async () => { transaction = await producer.beginTransaction() },
-      send: async (topic, values) => { await transaction!.send({ messages: values.map(value => ({ topic, partition: 0, key: null, value })) }) },
+      begin: async () => {
+        transaction = await producer.beginTransaction()
+      },
+      send: async (topic, values) => {
+        await transaction!.send({ messages: values.map(value => ({ topic, partition: 0, key: null, value })) })
+      },
       commit: async () => await transaction!.commit(),
       abort: async () => await transaction!.abort(),
       close: async () => await producer.close(true)
     }
   },
 
-  chain: { command: async ({ broker, input, output, group, id }) => [process.execPath, join(import.meta.dirname, 'transactions/chain-of-platformatic.mjs'), broker, input, output, group, id] },
+  chain: {
+    command: async ({ broker, input, output, group, id }) => [
+      process.execPath,
+      join(import.meta.dirname, 'transactions/chain-of-platformatic.mjs'),
+      broker,
+      input,
+      output,
+      group,
+      id
+    ]
+  },
 
   async join ({ broker, topic }, groupId) {
     const consumer = newConsumer(broker, groupId)
@@ -80,7 +125,10 @@ export const platformatic: Client = {
       await stream.close()
       await consumer.close()
     })
-    consumer.on('consumer:group:join', ({ assignments }) => member.assign(assignments?.find(each => each.topic === topic)?.partitions ?? []))
+    consumer.on(
+      'consumer:group:join',
+      ({ assignments }) => member.assign(assignments?.find(each => each.topic === topic)?.partitions ?? [])
+    )
     const stream = await consumer.consume({
       topics: [topic],
       mode: MessagesStreamModes.COMMITTED,

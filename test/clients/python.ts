@@ -17,7 +17,10 @@ const withinMs = 120_000
 
 export const pythonClients: readonly Client[] = [
   // It refuses headers without a value.
-  { ...pythonClient('kafka-python', 'with_kafka_python.py'), canSend: ({ headers }) => headers.every(([, value]) => value !== null) },
+  {
+    ...pythonClient('kafka-python', 'with_kafka_python.py'),
+    canSend: ({ headers }) => headers.every(([, value]) => value !== null)
+  },
   pythonClient('aiokafka', 'with_aiokafka.py'),
   { ...pythonClient('confluent-kafka', 'with_confluent_kafka.py'), extra: { discovery, cooperative } }
 ]
@@ -40,21 +43,42 @@ function pythonClient (name: string, program: string): Client {
     prepare: preparePython,
 
     async produce ({ broker, topic }, samples, { codec = 'none', idempotent = false } = {}) {
-      await runProgram(interpreter, command('produce', broker, topic, codec, String(idempotent)), { withinMs, env, input: toJsonLines(samples) })
+      await runProgram(interpreter, command('produce', broker, topic, codec, String(idempotent)), {
+        withinMs,
+        env,
+        input: toJsonLines(samples)
+      })
     },
 
     async consume ({ broker, topic }, count, isolation = 'read_uncommitted') {
-      const { stdout } = await runProgram(interpreter, command('consume', broker, topic, String(count), isolation), { withinMs, env })
+      const { stdout } = await runProgram(interpreter, command('consume', broker, topic, String(count), isolation), {
+        withinMs,
+        env
+      })
       return fromJsonLines(stdout)
     },
 
     async join ({ broker, topic }, group) {
-      return memberProcess({ command: interpreter, args: command('member', broker, topic, group), env, leave: 'end-of-input', read: readEvents })
+      return memberProcess({
+        command: interpreter,
+        args: command('member', broker, topic, group),
+        env,
+        leave: 'end-of-input',
+        read: readEvents
+      })
     },
 
-    transact: async (broker, id, timeoutMs) => new AskedProducer([interpreter, ...command('transact', broker, id, String(timeoutMs))], env),
+    transact: async (broker, id, timeoutMs) =>
+      new AskedProducer([interpreter, ...command('transact', broker, id, String(timeoutMs))], env),
 
-    chain: { isAlone: name === 'aiokafka', command: async ({ broker, input, output, group, id }) => [interpreter, '-B', ...command('chain', broker, input, output, group, id)] }
+    chain: {
+      isAlone: name === 'aiokafka',
+      command: async ({ broker, input, output, group, id }) => [
+        interpreter,
+        '-B',
+        ...command('chain', broker, input, output, group, id)
+      ]
+    }
   }
 }
 
@@ -76,5 +100,9 @@ async function makeEnvironment (): Promise<void> {
 }
 
 function textOf (path: string): string | undefined {
-  try { return readFileSync(path, 'utf8') } catch { return undefined }
+  try {
+    return readFileSync(path, 'utf8')
+  } catch {
+    return undefined
+  }
 }

@@ -23,13 +23,37 @@ export const ringmq: Client = {
 
   async produce ({ broker, topic }, samples, { codec = 'none' } = {}) {
     for (const { key, lines } of runsOfOneKey(samples)) {
-      const args = ['produce', '--broker', broker, '--topic', topic, '--partition', '0', '--compression', codec, ...(key === null ? [] : [`--key=${key}`])]
+      const args = [
+        'produce',
+        '--broker',
+        broker,
+        '--topic',
+        topic,
+        '--partition',
+        '0',
+        '--compression',
+        codec,
+        ...(key === null ? [] : [`--key=${key}`])
+      ]
       await run(args, lines)
     }
   },
 
   async consume ({ broker, topic }, count) {
-    const stdout = await run(['consume', '--broker', broker, '--topic', topic, '--partition', '0', '--offset', '0', '--count', String(count), '--json'])
+    const stdout = await run([
+      'consume',
+      '--broker',
+      broker,
+      '--topic',
+      topic,
+      '--partition',
+      '0',
+      '--offset',
+      '0',
+      '--count',
+      String(count),
+      '--json'
+    ])
     return stdout.split('\n').filter(Boolean).map(line => {
       const { key, value } = JSON.parse(line) as { key: string | null, value: string | null }
       return { key, value, headers: [] }
@@ -37,7 +61,15 @@ export const ringmq: Client = {
   },
 
   chain: {
-    command: async ({ broker, input, output, group, id }) => [node, join(import.meta.dirname, 'transactions/chain-of-ringmq.ts'), broker, input, output, group, id]
+    command: async ({ broker, input, output, group, id }) => [
+      node,
+      join(import.meta.dirname, 'transactions/chain-of-ringmq.ts'),
+      broker,
+      input,
+      output,
+      group,
+      id
+    ]
   },
 
   async produceFile ({ broker, topic }, path) {
@@ -45,7 +77,19 @@ export const ringmq: Client = {
   },
 
   async consumeFile ({ broker, topic }, path, count) {
-    const args = ['consume', '--broker', broker, '--topic', topic, '--partition', '0', '--offset', '0', '--count', String(count)]
+    const args = [
+      'consume',
+      '--broker',
+      broker,
+      '--topic',
+      topic,
+      '--partition',
+      '0',
+      '--offset',
+      '0',
+      '--count',
+      String(count)
+    ]
     await runOnFiles(node, [main, ...args], { output: path, withinMs })
   }
 }

@@ -31,9 +31,16 @@ const isChosen = ({ name }: { readonly name: string }): boolean => names?.includ
 const chosen = clients.filter(isChosen)
 const chosenForJobs = jobClients.filter(isChosen)
 const all = [...clients, ...jobClients].map(({ name }) => name)
-for (const name of names ?? []) if (!all.includes(name)) throw new Error(`--client ${name}: there are ${all.join(', ')}`)
+for (const name of names ?? []) {
+  if (!all.includes(name)) throw new Error(`--client ${name}: there are ${all.join(', ')}`)
+}
 
 const results = new Results()
-if (chosen.length > 0) await runSuite({ broker: values.broker, clients: chosen, checks, fileBytes: Number(values.megabytes) * 1_000_000 }, results)
+if (chosen.length > 0) {
+  await runSuite(
+    { broker: values.broker, clients: chosen, checks, fileBytes: Number(values.megabytes) * 1_000_000 },
+    results
+  )
+}
 if (chosenForJobs.length > 0) await runJobSuite({ server: values.jobs, clients: chosenForJobs, checks }, results)
 results.finish()

@@ -74,7 +74,7 @@ async function exchange (socket: Socket, request: Buffer): Promise<Buffer> {
   throw new Error('the broker closed the connection')
 }
 
-function * batchesIn (response: Buffer): Generator<StoredBatch> {
+function* batchesIn (response: Buffer): Generator<StoredBatch> {
   let at = 4 + 4 + 4 // correlation, throttle time, one topic
   at += 2 + response.readInt16BE(at)
   at += 4 + 4 // one partition, its index

@@ -33,7 +33,9 @@ export async function runSuite (options: SuiteOptions, results: Results): Promis
     } else {
       await own.stop()
       if (options.checks?.includes('hidden') ?? true) await hidden(results, ready, join(directory, 'hidden'))
-      if (options.checks?.includes('transactions') ?? true) await transactions(results, ready, join(directory, 'transactions'))
+      if (options.checks?.includes('transactions') ?? true) {
+        await transactions(results, ready, join(directory, 'transactions'))
+      }
       if (options.checks?.includes('chains') ?? true) await chains(results, ready)
       if (options.checks?.includes('failover') ?? true) await failover(results, ready)
       if (options.checks?.includes('upgrade') ?? true) await upgrade(results, ready)
@@ -45,7 +47,10 @@ export async function runSuite (options: SuiteOptions, results: Results): Promis
 }
 
 /** @returns the clients that can be had */
-async function runChecks ({ broker, clients, checks: wanted, directory, fileBytes }: SuiteOptions & { broker: string, directory: string }, results: Results): Promise<Client[]> {
+async function runChecks (
+  { broker, clients, checks: wanted, directory, fileBytes }: SuiteOptions & { broker: string, directory: string },
+  results: Results
+): Promise<Client[]> {
   let textFile: Promise<TextFile> | undefined
   const file = async (): Promise<TextFile> => await (textFile ??= writeTextFile(join(directory, 'text'), fileBytes))
   const ready: Client[] = []
@@ -59,10 +64,14 @@ async function runChecks ({ broker, clients, checks: wanted, directory, fileByte
     if (!await results.run(`${client.name}: can be had`, canBeHad)) continue
     ready.push(client)
     for (const [name, check] of Object.entries(checks)) {
-      if ((wanted?.includes(name) ?? true) && applies(name, client)) await results.run(`${client.name}: ${name}`, async () => await check(client, broker, file))
+      if ((wanted?.includes(name) ?? true) && applies(name, client)) {
+        await results.run(`${client.name}: ${name}`, async () => await check(client, broker, file))
+      }
     }
     for (const [name, check] of Object.entries(client.extra ?? {})) {
-      if (wanted?.includes(name) ?? true) await results.run(`${client.name}: ${name}`, async () => await check(await newTopic(broker, 1)))
+      if (wanted?.includes(name) ?? true) {
+        await results.run(`${client.name}: ${name}`, async () => await check(await newTopic(broker, 1)))
+      }
     }
   }
   return ready

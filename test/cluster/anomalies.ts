@@ -15,7 +15,7 @@ export const anomalyKinds = {
   'poll-skip': 'a reader was led past a record',
   'int-nonmonotonic-send': 'the records of one batch stand out of order',
   'int-send-skip': 'the records of one batch do not stand side by side',
-  'nonmonotonic-send': 'a producer\'s record stands before an earlier one of its own',
+  'nonmonotonic-send': "a producer's record stands before an earlier one of its own",
   'realtime-reorder': 'a record stands before one that was known before it was sent',
   'stale-end': 'the end of a key was named that is before what was known already',
   'wild-offset': 'an offset that cannot be'
@@ -44,9 +44,13 @@ export class Anomalies {
   }
 
   /** The first few of each kind. */
-  get examples (): Anomaly[] { return [...this.#examples.values()].flat() }
+  get examples (): Anomaly[] {
+    return [...this.#examples.values()].flat()
+  }
 
-  get isEmpty (): boolean { return this.counts.size === 0 }
+  get isEmpty (): boolean {
+    return this.counts.size === 0
+  }
 
   /** The first few of each kind and how many more there are, a line each. */
   toString (): string {

@@ -12,11 +12,32 @@ import { type Case, type RoundResult, Skipped } from './round.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const result: RoundResult = { operations: 10, records: 20, acknowledged: 20, unknownStored: 0, faults: 2, gapsMs: [30, 50], memory: [], errors: 'none', userErrors: 'none', staleEnds: 0 }
+const result: RoundResult = {
+  operations: 10,
+  records: 20,
+  acknowledged: 20,
+  unknownStored: 0,
+  faults: 2,
+  gapsMs: [30, 50],
+  memory: [],
+  errors: 'none',
+  userErrors: 'none',
+  staleEnds: 0
+}
 const done: Array<readonly [string, number]> = []
 const works: Case = { about: '', run: async () => {} }
-const fails: Case = { about: '', run: async () => { throw new Error('what went wrong') } }
-const skips: Case = { about: '', run: async () => { throw new Skipped('not here') } }
+const fails: Case = {
+  about: '',
+  run: async () => {
+    throw new Error('what went wrong')
+  }
+}
+const skips: Case = {
+  about: '',
+  run: async () => {
+    throw new Skipped('not here')
+  }
+}
 const needy: Case = { about: '', needs: 'broken network', run: async () => {} }
 /** Each round takes 10 s. */
 let nowMs = 0
@@ -34,7 +55,11 @@ t.test('each case once, with the command that repeats one that failed', async t 
   done.length = 0
   const lines: string[] = []
   const network = await openNetwork('plain', 3)
-  const totals = await new Campaign(faultOptions(['--seed', '7']), 'c', ports).run([['works', works], ['fails', fails], ['skips', skips], ['needy', needy]], network, line => lines.push(line))
+  const totals = await new Campaign(faultOptions(['--seed', '7']), 'c', ports).run(
+    [['works', works], ['fails', fails], ['skips', skips], ['needy', needy]],
+    network,
+    line => lines.push(line)
+  )
   t.same(done, [['works', 7]])
   t.match(totals, { passed: 1, failed: 1, skipped: 2, faults: 2, gapsMs: [30, 50] })
   t.match(lines.join('\n'), /not ok {2}fails .*\n.*what went wrong\n.*--cases fails --seed 8\n/)
@@ -46,7 +71,11 @@ t.test('a run of minutes goes on where it was broken off', async t => {
   const network = await openNetwork('plain', 3)
   const run = async (commit: string, more: Partial<FaultOptions>): Promise<number> => {
     done.length = 0
-    const totals = await new Campaign({ ...faultOptions(['--seed', '7', '--out', out]), ...more }, commit, ports).run([['works', works]], network, () => {})
+    const totals = await new Campaign({ ...faultOptions(['--seed', '7', '--out', out]), ...more }, commit, ports).run(
+      [['works', works]],
+      network,
+      () => {}
+    )
     t.equal(totals.failed, 0)
     return totals.passed
   }
@@ -77,7 +106,12 @@ t.test('memory that grows is seen, in processes that live long enough', async t 
   const mebibyte = 2 ** 20
   for (let second = 0; second <= 180; second++) {
     // One grows by 60 MiB a minute, one stays level after its start, one is replaced every minute, one is down.
-    samples = [{ pid: 1, bytes: (100 + second) * mebibyte }, { pid: 2, bytes: (second < 20 ? 50 : 200) * mebibyte }, { pid: 10 + Math.floor(second / 60), bytes: (100 + second % 60) * mebibyte }, undefined]
+    samples = [
+      { pid: 1, bytes: (100 + second) * mebibyte },
+      { pid: 2, bytes: (second < 20 ? 50 : 200) * mebibyte },
+      { pid: 10 + Math.floor(second / 60), bytes: (100 + second % 60) * mebibyte },
+      undefined
+    ]
     watch.take(second * 1000)
   }
   t.same(watch.stop(), [

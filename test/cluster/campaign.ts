@@ -25,7 +25,16 @@ export interface Line extends Partial<RoundResult & DelayedResult> {
   readonly message?: string
 }
 
-export interface Totals { passed: number, failed: number, skipped: number, seconds: number, operations: number, records: number, faults: number, gapsMs: number[] }
+export interface Totals {
+  passed: number
+  failed: number
+  skipped: number
+  seconds: number
+  operations: number
+  records: number
+  faults: number
+  gapsMs: number[]
+}
 
 /** What a campaign does besides counting; tests give others. */
 export interface CampaignPorts {
@@ -37,13 +46,30 @@ const shortFaultsMs = 0
 const longFaultsMs = 45_000
 
 export class Campaign {
-  readonly totals: Totals = { passed: 0, failed: 0, skipped: 0, seconds: 0, operations: 0, records: 0, faults: 0, gapsMs: [] }
+  readonly totals: Totals = {
+    passed: 0,
+    failed: 0,
+    skipped: 0,
+    seconds: 0,
+    operations: 0,
+    records: 0,
+    faults: 0,
+    gapsMs: []
+  }
   readonly #options: FaultOptions
   readonly #commit: string
   readonly #ports: CampaignPorts
   readonly #known = new Map<number, Line>()
 
-  constructor (options: FaultOptions, commit: string, ports: CampaignPorts = { runRound: async (case_, options) => 'show' in case_ ? await runDelayed(case_, options) : await Round.run(case_, options), nowMs: () => performance.now() }) {
+  constructor (
+    options: FaultOptions,
+    commit: string,
+    ports: CampaignPorts = {
+      runRound: async (case_, options) =>
+        'show' in case_ ? await runDelayed(case_, options) : await Round.run(case_, options),
+      nowMs: () => performance.now()
+    }
+  ) {
     this.#options = options
     this.#ports = ports
     this.#commit = commit
@@ -51,7 +77,9 @@ export class Campaign {
     for (const text of readFileSync(options.out, 'utf8').split('\n')) {
       if (text === '') continue
       const line = JSON.parse(text) as Line
-      if (line.commit === commit && line.seed === options.seed && line.outcome !== 'failed') this.#known.set(line.round, line)
+      if (line.commit === commit && line.seed === options.seed && line.outcome !== 'failed') {
+        this.#known.set(line.round, line)
+      }
     }
   }
 
@@ -81,19 +109,45 @@ export class Campaign {
     try {
       const lacking = lacks(case_, network)
       if (lacking !== undefined) throw new Skipped(lacking)
-      result = await this.#ports.runRound(case_, { network, seed: roundSeed, faultsMs: minutes > 0 ? ('faultsMs' in case_ && case_.faultsMs) || longFaultsMs : shortFaultsMs, root, groups, messages, say: line => say(`       ${line}`) })
+      result = await this.#ports.runRound(case_, {
+        network,
+        seed: roundSeed,
+        faultsMs: minutes > 0 ? ('faultsMs' in case_ && case_.faultsMs) || longFaultsMs : shortFaultsMs,
+        root,
+        groups,
+        messages,
+        say: line => say(`       ${line}`)
+      })
     } catch (error) {
       failure = error as Error
     }
     const seconds = (this.#ports.nowMs() - started) / 1000
     const outcome = failure === undefined ? 'ok' : failure instanceof Skipped ? 'skipped' : 'failed'
     const line: Line = {
-      commit: this.#commit, seed, round, case: name, network: network.kind, brokers, seconds, time: new Date().toISOString(), outcome, ...result, ...failure === undefined ? {} : { message: failure.message.slice(0, 20_000) }
+      commit: this.#commit,
+      seed,
+      round,
+      case: name,
+      network: network.kind,
+      brokers,
+      seconds,
+      time: new Date().toISOString(),
+      outcome,
+      ...result,
+      ...failure === undefined ? {} : { message: failure.message.slice(0, 20_000) }
     }
-    say(`${{ ok: 'ok     ', skipped: 'skipped', failed: 'not ok ' }[outcome]} ${name.padEnd(17)} ${seconds.toFixed(1)} s  ${summaryOf(line)}`)
+    say(
+      `${{ ok: 'ok     ', skipped: 'skipped', failed: 'not ok ' }[outcome]} ${name.padEnd(17)} ${
+        seconds.toFixed(1)
+      } s  ${summaryOf(line)}`
+    )
     if (outcome === 'failed') {
       say(failure!.message.replace(/^/gm, '       '))
-      say(`       again: npm run test:cluster -- --cases ${name} --seed ${roundSeed}${minutes > 0 ? ' --minutes 1' : ''}${'show' in case_ ? ` --messages ${messages}` : ''}`)
+      say(
+        `       again: npm run test:cluster -- --cases ${name} --seed ${roundSeed}${minutes > 0 ? ' --minutes 1' : ''}${
+          'show' in case_ ? ` --messages ${messages}` : ''
+        }`
+      )
     }
     if (minutes > 0) {
       mkdirSync(dirname(out), { recursive: true })
@@ -120,10 +174,31 @@ function lacks ({ needs }: AnyCase, network: Network): string | undefined {
   return undefined
 }
 
-function summaryOf ({ outcome, message, summary, operations, acknowledged, unknownStored, faults, gapsMs, memory, errors, userErrors, staleEnds }: Line): string {
+function summaryOf (
+  {
+    outcome,
+    message,
+    summary,
+    operations,
+    acknowledged,
+    unknownStored,
+    faults,
+    gapsMs,
+    memory,
+    errors,
+    userErrors,
+    staleEnds
+  }: Line
+): string {
   if (outcome === 'skipped') return message ?? ''
   if (outcome === 'failed') return ''
-  const resident = `RSS MiB first/last/peak ${memory!.map(({ firstMiB, lastMiB, peakMiB, growthMiBPerMinute }) => `${firstMiB}/${lastMiB}/${peakMiB}${growthMiBPerMinute === undefined ? '' : ` ${growthMiBPerMinute > 0 ? '+' : ''}${growthMiBPerMinute} a minute`}`).join(', ')}`
+  const resident = `RSS MiB first/last/peak ${
+    memory!.map(({ firstMiB, lastMiB, peakMiB, growthMiBPerMinute }) =>
+      `${firstMiB}/${lastMiB}/${peakMiB}${
+        growthMiBPerMinute === undefined ? '' : ` ${growthMiBPerMinute > 0 ? '+' : ''}${growthMiBPerMinute} a minute`
+      }`
+    ).join(', ')
+  }`
   if (summary !== undefined) return `${faults} faults; ${summary}; ${resident}`
   return [
     `${faults} faults, ${operations} operations, ${acknowledged} records acknowledged`,

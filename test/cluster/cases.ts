@@ -25,7 +25,11 @@ async function someFollower (round: Round): Promise<number> {
 async function cutOff (round: Round, index: number, how: 'both' | 'out' | 'in', what: string): Promise<void> {
   const { cluster } = round
   const name = cluster.nodes[index]!.name
-  round.begins(`${how === 'both' ? 'packets of and to' : how === 'out' ? 'packets of' : 'packets to'} ${name}, ${what}, are dropped`)
+  round.begins(
+    `${
+      how === 'both' ? 'packets of and to' : how === 'out' ? 'packets of' : 'packets to'
+    } ${name}, ${what}, are dropped`
+  )
   for (const other of round.others(index)) {
     if (how !== 'in') await cluster.network.block(index, other)
     if (how !== 'out') await cluster.network.block(other, index)
@@ -41,7 +45,11 @@ async function eraseOne (round: Round, alsoDown: boolean): Promise<void> {
   const { cluster } = round
   const index = round.below(cluster.nodes.length)
   const other = alsoDown ? round.pick(round.others(index)) : undefined
-  round.begins(`${cluster.nodes[index]!.name} loses its disk${other === undefined ? '' : ` while ${cluster.nodes[other]!.name} is down`}`)
+  round.begins(
+    `${cluster.nodes[index]!.name} loses its disk${
+      other === undefined ? '' : ` while ${cluster.nodes[other]!.name} is down`
+    }`
+  )
   await cluster.kill(index)
   if (other === undefined) await round.goesOn()
   else await cluster.kill(other)
@@ -122,7 +130,11 @@ export const cases: Readonly<Record<string, Case>> = {
       disk.fill()
       if (round.survivesOne) await round.goesOn()
       await round.pause(1000, 3000)
-      await round.cluster.eventually('the broker says that its disk is full', 20_000, async () => round.cluster.nodes[index]!.process!.errors.includes('ENOSPC'))
+      await round.cluster.eventually(
+        'the broker says that its disk is full',
+        20_000,
+        async () => round.cluster.nodes[index]!.process!.errors.includes('ENOSPC')
+      )
       disk.empty()
       await round.recover()
       await round.goesOn()
@@ -137,7 +149,11 @@ export const cases: Readonly<Record<string, Case>> = {
       // A leader's own slow disk hides behind two fast followers; with two slow ones every answer waits.
       const slow = round.survivesOne && round.below(2) === 0 ? [index, round.pick(round.others(index))] : [index]
       const delayMs = round.pick([100, 300, 1000])
-      round.begins(`writes and syncs of ${slow.map(index => nodes[index]!.name).join(' and ')}, the first a leader, take ${delayMs} ms more`)
+      round.begins(
+        `writes and syncs of ${
+          slow.map(index => nodes[index]!.name).join(' and ')
+        }, the first a leader, take ${delayMs} ms more`
+      )
       for (const index of slow) round.slowDisks[index]!.slow(delayMs)
       await round.pause(2000, 4000)
       await round.goesOn()
@@ -154,7 +170,11 @@ export const cases: Readonly<Record<string, Case>> = {
       const { cluster, slowDisks } = round
       const index = await round.someLeader()
       const delayMs = round.pick([300, 1000])
-      round.begins(`SIGSTOP of ${cluster.nodes[index]!.name}, a leader, while writes and syncs of the others take ${delayMs} ms more`)
+      round.begins(
+        `SIGSTOP of ${
+          cluster.nodes[index]!.name
+        }, a leader, while writes and syncs of the others take ${delayMs} ms more`
+      )
       for (const other of round.others(index)) slowDisks[other]!.slow(delayMs)
       await round.pause(500, 1000)
       cluster.pause(index)
@@ -188,7 +208,11 @@ export const cases: Readonly<Record<string, Case>> = {
         if (round.survivesOne) await round.goesOn()
         await round.recover()
         await round.goesOn()
-        round.options.say(`${name} ended in ${Math.round(tookMs)} ms; errors that users saw: ${before === load.userErrors ? 'no new ones' : load.userErrors}`)
+        round.options.say(
+          `${name} ended in ${Math.round(tookMs)} ms; errors that users saw: ${
+            before === load.userErrors ? 'no new ones' : load.userErrors
+          }`
+        )
       }
     }
   },
@@ -197,11 +221,18 @@ export const cases: Readonly<Record<string, Case>> = {
     mustFail: true,
     run: async round => {
       const { cluster } = round
-      const everyone = async (work: (index: number) => Promise<unknown>): Promise<void> => { await Promise.all(cluster.nodes.map(async ({ index }) => await work(index))) }
+      const everyone = async (work: (index: number) => Promise<unknown>): Promise<void> => {
+        await Promise.all(cluster.nodes.map(async ({ index }) => await work(index)))
+      }
       const copyOf = (index: number): string => `${cluster.nodes[index]!.dataDir}-copy`
       round.begins('all disks go back')
       await everyone(async index => await cluster.stop(index))
-      await everyone(async index => await cp(cluster.nodes[index]!.dataDir, copyOf(index), { recursive: true, filter: path => !path.endsWith('.sock') }))
+      await everyone(async index =>
+        await cp(cluster.nodes[index]!.dataDir, copyOf(index), {
+          recursive: true,
+          filter: path => !path.endsWith('.sock')
+        })
+      )
       await round.recover()
       await round.goesOn(20)
       await everyone(async index => await cluster.kill(index))
@@ -218,7 +249,9 @@ export const cases: Readonly<Record<string, Case>> = {
     about: 'faults that no process dies of, for nearly half an hour in a long run: what memory becomes of that',
     faultsMs: 1_700_000,
     run: async round => {
-      const names = ['pause', 'partition-one', 'partition-leader', 'one-way', 'slow-disk', 'slow-election'].filter(name => isPossible(cases[name]!, round))
+      const names = ['pause', 'partition-one', 'partition-leader', 'one-way', 'slow-disk', 'slow-election'].filter(
+        name => isPossible(cases[name]!, round)
+      )
       await cases[round.pick(names)]!.run(round)
       await round.pause(1000, 5000)
     }
@@ -227,7 +260,9 @@ export const cases: Readonly<Record<string, Case>> = {
     about: 'any of the others, one after the other',
     faultsMs: 120_000,
     run: async round => {
-      const names = Object.keys(cases).filter(name => name !== 'mixed' && name !== 'endure' && isPossible(cases[name]!, round))
+      const names = Object.keys(cases).filter(name =>
+        name !== 'mixed' && name !== 'endure' && isPossible(cases[name]!, round)
+      )
       await cases[round.pick(names)]!.run(round)
     }
   }
@@ -236,9 +271,13 @@ export const cases: Readonly<Record<string, Case>> = {
 function isPossible ({ needs, mustFail }: Case, round: Round): boolean {
   if (mustFail === true) return false
   switch (needs) {
-    case undefined: return true
-    case 'small disk': return false
-    case 'broken network': return round.survivesOne && round.cluster.network.kind !== 'plain'
-    case 'three brokers': return round.survivesOne
+    case undefined:
+      return true
+    case 'small disk':
+      return false
+    case 'broken network':
+      return round.survivesOne && round.cluster.network.kind !== 'plain'
+    case 'three brokers':
+      return round.survivesOne
   }
 }

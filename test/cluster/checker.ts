@@ -74,7 +74,9 @@ class Checker {
     this.#logs = history.keys.map(() => new LogOfKey())
     this.#lastRead = history.keys.map(() => -1)
     const counts = history.producers.map(() => 0)
-    for (const { producer, first, count } of history.sends) counts[producer] = Math.max(counts[producer]!, first + count)
+    for (const { producer, first, count } of history.sends) {
+      counts[producer] = Math.max(counts[producer]!, first + count)
+    }
     this.#written = counts.map(count => new Written(count))
   }
 
@@ -88,7 +90,12 @@ class Checker {
     const known = this.#known()
     checkRealTime(this.#history, known, send => this.#offsetOf(send), this.#anomalies)
     checkEnds(this.#history, known, this.#notes)
-    return { anomalies: this.#anomalies, notes: this.#notes, records: this.#logs.reduce((sum, log) => sum + log.count, 0), ...counts }
+    return {
+      anomalies: this.#anomalies,
+      notes: this.#notes,
+      records: this.#logs.reduce((sum, log) => sum + log.count, 0),
+      ...counts
+    }
   }
 
   /** @throws when one number was sent twice: then the history itself is made wrongly */
@@ -113,12 +120,15 @@ class Checker {
     for (const [i, value] of poll.values.entries()) {
       const offset = poll.offsets[i]!
       const send = this.#sendOf(value)
-      const where = (): string => `${nameOf(value)} at offset ${offset} of ${this.#history.keys[poll.key]}, read by ${poll.process}`
+      const where = (): string =>
+        `${nameOf(value)} at offset ${offset} of ${this.#history.keys[poll.key]}, read by ${poll.process}`
       if (send === undefined) {
         this.#anomalies.add('foreign-read', where)
         continue
       }
-      if (send.key !== poll.key) this.#anomalies.add('foreign-read', () => `${where()}, was sent to ${this.#history.keys[send.key]}`)
+      if (send.key !== poll.key) {
+        this.#anomalies.add('foreign-read', () => `${where()}, was sent to ${this.#history.keys[send.key]}`)
+      }
       if (send.outcome === 'fail') this.#anomalies.add('G1a', where)
       if (poll.end < send.start) this.#anomalies.add('read-before-send', where)
       if (!this.#place(poll.key, offset, value, 'read')) continue
@@ -144,11 +154,21 @@ class Checker {
       return false
     }
     const there = this.#logs[key]!.place(offset, value)
-    if (there !== value) this.#anomalies.add('inconsistent-offsets', () => `offset ${offset} of ${name} has ${nameOf(there)}, and ${nameOf(value)} was ${told} there`)
+    if (there !== value) {
+      this.#anomalies.add(
+        'inconsistent-offsets',
+        () => `offset ${offset} of ${name} has ${nameOf(there)}, and ${nameOf(value)} was ${told} there`
+      )
+    }
     const offsets = this.#written[producerOf(value)]!.offset
     const before = offsets[numberOf(value)]!
     if (Number.isNaN(before)) offsets[numberOf(value)] = offset
-    else if (before !== offset) this.#anomalies.add('duplicate', () => `${nameOf(value)} stands at offset ${before} of ${name} and was ${told} at ${offset}`)
+    else if (before !== offset) {
+      this.#anomalies.add(
+        'duplicate',
+        () => `${nameOf(value)} stands at offset ${before} of ${name} and was ${told} at ${offset}`
+      )
+    }
     return true
   }
 
@@ -176,7 +196,8 @@ class Checker {
   }
 
   #checkBatch ({ producer, key, first, count }: Send, { offset }: Written, last: Map<number, number>): void {
-    const at = (number: number): string => `${producer}:${number} at offset ${offset[number]} of ${this.#history.keys[key]}`
+    const at = (number: number): string =>
+      `${producer}:${number} at offset ${offset[number]} of ${this.#history.keys[key]}`
     for (let number = first; number < first + count; number++) {
       if (Number.isNaN(offset[number])) continue
       const before = last.get(key)
@@ -194,7 +215,12 @@ class Checker {
     }
   }
 
-  #checkPresence (send: Send, written: Written, finished: boolean, counts: { acknowledged: number, unknownStored: number }): void {
+  #checkPresence (
+    send: Send,
+    written: Written,
+    finished: boolean,
+    counts: { acknowledged: number, unknownStored: number }
+  ): void {
     const { producer, key, first, count, outcome } = send
     if (outcome === 'fail') return
     const end = first + count
@@ -206,17 +232,33 @@ class Checker {
     const isStored = outcome === 'ok' || isWhole
     for (let number = first; number < end; number++) {
       if (written.read[number] !== 0) {
-        if (finished && written.read[number] === 1) this.#anomalies.add('undone', () => `${producer}:${number}, read at offset ${written.offset[number]} of ${this.#history.keys[key]}`)
+        if (finished && written.read[number] === 1) {
+          this.#anomalies.add(
+            'undone',
+            () => `${producer}:${number}, read at offset ${written.offset[number]} of ${this.#history.keys[key]}`
+          )
+        }
         continue
       }
-      const place = Number.isNaN(written.offset[number]) && isWhole ? written.offset[first + readAt]! + number - first - readAt : written.offset[number]!
+      const place = Number.isNaN(written.offset[number]) && isWhole
+        ? written.offset[first + readAt]! + number - first - readAt
+        : written.offset[number]!
       const name = `${producer}:${number} of ${this.#history.keys[key]}`
       if (isStored && place <= this.#lastRead[key]!) {
-        this.#anomalies.add('lost-write', () => `${name}, ${outcome === 'ok' ? 'acknowledged' : 'whose batch stands'} at offset ${place}; offset ${this.#lastRead[key]} was read`)
+        this.#anomalies.add(
+          'lost-write',
+          () =>
+            `${name}, ${outcome === 'ok' ? 'acknowledged' : 'whose batch stands'} at offset ${place}; offset ${
+              this.#lastRead[key]
+            } was read`
+        )
       } else if (number < (written.lastRead.get(key) ?? -1)) {
         this.#anomalies.add('sequence-gap', () => `${name}; ${producer}:${written.lastRead.get(key)} was read`)
       } else if (isStored && finished) {
-        this.#anomalies.add('unseen', () => `${name}, ${Number.isNaN(place) ? 'acknowledged' : `acknowledged at offset ${place}`}`)
+        this.#anomalies.add(
+          'unseen',
+          () => `${name}, ${Number.isNaN(place) ? 'acknowledged' : `acknowledged at offset ${place}`}`
+        )
       }
     }
   }
@@ -225,10 +267,14 @@ class Checker {
   #known (): Known[][] {
     const known: Known[][] = this.#history.keys.map(() => [])
     for (const send of this.#history.sends) {
-      if (send.outcome === 'ok' && send.offset >= 0) known[send.key]!.push({ since: send.end, offset: send.offset + send.count - 1 })
+      if (send.outcome === 'ok' && send.offset >= 0) {
+        known[send.key]!.push({ since: send.end, offset: send.offset + send.count - 1 })
+      }
     }
     for (const read of this.#history.reads) {
-      if ('offsets' in read) known[read.key]!.push({ since: read.end, offset: read.offsets.reduce((a, b) => Math.max(a, b), -1) })
+      if ('offsets' in read) {
+        known[read.key]!.push({ since: read.end, offset: read.offsets.reduce((a, b) => Math.max(a, b), -1) })
+      }
     }
     for (const events of known) events.sort((a, b) => a.since - b.since)
     return known

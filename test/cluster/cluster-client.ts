@@ -50,7 +50,13 @@ export class ClusterClient {
   }
 
   /** @throws when there is no answer in time: then nobody knows whether the request was obeyed */
-  async call<A extends AnyApi> (address: string, api: A, version: number, request: RequestToWrite<A>, withinMs = this.answerMs): Promise<ResponseToRead<A>> {
+  async call<A extends AnyApi> (
+    address: string,
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    withinMs = this.answerMs
+  ): Promise<ResponseToRead<A>> {
     if (this.#isClosed) throw new Error('the client is closed')
     let connecting = this.#connections.get(address)
     if (connecting === undefined) {
@@ -80,7 +86,13 @@ export class ClusterClient {
   }
 
   /** Asks brokers in turn until `accept` returns something. @throws after `withinMs`, with each broker's last failure */
-  async ask<A extends AnyApi, T> (api: A, version: number, request: RequestToWrite<A>, accept: (response: ResponseToRead<A>) => T | undefined, withinMs = 30_000): Promise<T> {
+  async ask<A extends AnyApi, T> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    accept: (response: ResponseToRead<A>) => T | undefined,
+    withinMs = 30_000
+  ): Promise<T> {
     const end = performance.now() + withinMs
     const last = new Map<string, string>()
     while (!this.#isClosed) {
@@ -105,10 +117,15 @@ export class ClusterClient {
   }
 
   async metadataFrom (address: string, topics: readonly string[] | null, withinMs = this.answerMs): Promise<Metadata> {
-    const response = await this.call(address, metadata, 12, { topics: topics === null ? null : topics.map(name => ({ name })), allowAutoTopicCreation: false }, withinMs)
+    const response = await this.call(address, metadata, 12, {
+      topics: topics === null ? null : topics.map(name => ({ name })),
+      allowAutoTopicCreation: false
+    }, withinMs)
     for (const { nodeId, host, port } of response.brokers) this.#nodes.set(nodeId, `${host}:${port}`)
     for (const { name, partitions } of response.topics) {
-      for (const { index, leaderId, leaderEpoch } of partitions) if (name !== null) this.learn(name, index, leaderId, leaderEpoch)
+      for (const { index, leaderId, leaderEpoch } of partitions) {
+        if (name !== null) this.learn(name, index, leaderId, leaderEpoch)
+      }
     }
     return response
   }
@@ -123,7 +140,9 @@ export class ClusterClient {
   }
 
   /** Where a node is, as an answer said. */
-  learnNode (nodeId: number, host: string, port: number): void { this.#nodes.set(nodeId, `${host}:${port}`) }
+  learnNode (nodeId: number, host: string, port: number): void {
+    this.#nodes.set(nodeId, `${host}:${port}`)
+  }
 
   /** The leader was asked in vain. */
   forget (topic: string, partition: number, address: string): void {
@@ -146,14 +165,25 @@ export class ClusterClient {
   }
 
   /** Creates a topic; one that is there already is left as it is. */
-  async createTopic (name: string, partitions: number, replicas: number, config: Readonly<Record<string, string>> = {}, withinMs = 60_000): Promise<void> {
+  async createTopic (
+    name: string,
+    partitions: number,
+    replicas: number,
+    config: Readonly<Record<string, string>> = {},
+    withinMs = 60_000
+  ): Promise<void> {
     const configs = Object.entries(config).map(([name, value]) => ({ name, value }))
     let last = ''
-    await this.ask(createTopics, 7, { topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs }], timeoutMs: 10_000 }, ({ topics }) => {
+    await this.ask(createTopics, 7, {
+      topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs }],
+      timeoutMs: 10_000
+    }, ({ topics }) => {
       const { errorCode, errorMessage } = topics[0]!
       last = `${errorName(errorCode)} ${errorMessage ?? ''}`
       return errorCode === 0 || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS ? true : undefined
-    }, withinMs).catch((error: Error) => { throw new Error(`topic ${name}: ${error.message} ${last}`) })
+    }, withinMs).catch((error: Error) => {
+      throw new Error(`topic ${name}: ${error.message} ${last}`)
+    })
   }
 
   /** The offset behind the last readable record, from the leader. @throws when it has not answered */
@@ -161,7 +191,9 @@ export class ClusterClient {
     const address = await this.leaderOf(topic, partition)
     if (address === undefined) throw new Error('no leader')
     try {
-      const response = await this.call(address, listOffsets, 7, { topics: [{ name: topic, partitions: [{ index: partition, timestamp: -1 }] }] })
+      const response = await this.call(address, listOffsets, 7, {
+        topics: [{ name: topic, partitions: [{ index: partition, timestamp: -1 }] }]
+      })
       const { errorCode, offset } = response.topics[0]!.partitions[0]!
       if (errorCode !== 0) throw new Error(errorName(errorCode))
       return offset

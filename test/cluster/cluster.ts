@@ -44,8 +44,12 @@ export class BrokerNode {
     this.dataDir = dataDir
   }
 
-  get address (): string { return `${this.place.host}:${this.place.clientPort}` }
-  get name (): string { return `broker-${this.index + 1}` }
+  get address (): string {
+    return `${this.place.host}:${this.place.clientPort}`
+  }
+  get name (): string {
+    return `broker-${this.index + 1}`
+  }
 }
 
 export class Cluster {
@@ -56,7 +60,9 @@ export class Cluster {
 
   private constructor (options: ClusterOptions) {
     this.#options = options
-    this.nodes = options.network.places.map((place, index) => new BrokerNode(index, place, options.each?.(index).dataDir ?? join(options.folder, `broker-${index + 1}`)))
+    this.nodes = options.network.places.map((place, index) =>
+      new BrokerNode(index, place, options.each?.(index).dataDir ?? join(options.folder, `broker-${index + 1}`))
+    )
     this.#client = new ClusterClient({ addresses: this.addresses, answerMs: lookAnswerMs })
   }
 
@@ -80,17 +86,26 @@ export class Cluster {
     }
   }
 
-  get addresses (): string[] { return this.nodes.map(({ address }) => address) }
-  get network (): Network { return this.#options.network }
-  get running (): BrokerNode[] { return this.nodes.filter(({ state }) => state === 'running') }
+  get addresses (): string[] {
+    return this.nodes.map(({ address }) => address)
+  }
+  get network (): Network {
+    return this.#options.network
+  }
+  get running (): BrokerNode[] {
+    return this.nodes.filter(({ state }) => state === 'running')
+  }
 
   #flags (node: BrokerNode): string[] {
     const { place } = node
     const alone = ['--node-id', node.name, '--bind-addr', place.host]
-    const knows = this.#options.each?.(node.index).knows ?? (this.nodes.length === 1 ? [] : this.nodes.map(({ index }) => index))
+    const knows = this.#options.each?.(node.index).knows ??
+      (this.nodes.length === 1 ? [] : this.nodes.map(({ index }) => index))
     const listed = knows.map(index => this.nodes[index]!.place.toldRaftAddress).join()
     const told = place.toldRaftAddress === place.raftAddress ? [] : ['--advertised-raft-addr', place.toldRaftAddress]
-    const joined = knows.length === 0 ? [] : ['--raft-addr', place.raftAddress, ...told, '--discovery-type', 'memory', '--discovery-endpoints', listed]
+    const joined = knows.length === 0
+      ? []
+      : ['--raft-addr', place.raftAddress, ...told, '--discovery-type', 'memory', '--discovery-endpoints', listed]
     return [...alone, ...joined, '--logging-level', 'warn', ...this.#options.flags ?? []]
   }
 
@@ -125,7 +140,9 @@ export class Cluster {
   async stop (index: number): Promise<{ exit: Exit, tookMs: number }> {
     const node = this.nodes[index]!
     const began = performance.now()
-    const late = setTimeout(() => { node.process?.kill().catch(() => {}) }, 30_000)
+    const late = setTimeout(() => {
+      node.process?.kill().catch(() => {})
+    }, 30_000)
     const exit = await node.process!.signal('SIGTERM')
     clearTimeout(late)
     this.#isGone(node)
@@ -159,18 +176,30 @@ export class Cluster {
   async repair (): Promise<void> {
     await this.network.heal()
     for (const { index, state } of this.nodes) if (state === 'paused') this.resume(index)
-    await Promise.all(this.nodes.filter(({ state }) => state === 'down').map(async ({ index }) => await this.start(index)))
+    await Promise.all(
+      this.nodes.filter(({ state }) => state === 'down').map(async ({ index }) => await this.start(index))
+    )
   }
 
   /** What a broker says that runs and can be reached. @throws when none answers */
   async look (topics: readonly string[] | null): Promise<Metadata> {
-    return (await this.views(topics))[0] ?? (() => { throw new Error('no broker answers') })()
+    return (await this.views(topics))[0] ?? (() => {
+      throw new Error('no broker answers')
+    })()
   }
 
   /** What each broker that answers says, by index; the one whose leaders are newest first. */
   async views (topics: readonly string[] | null): Promise<Metadata[]> {
-    const views = await Promise.all(this.running.map(async ({ address }) => await this.#client.metadataFrom(address, topics).catch(() => undefined)))
-    const age = ({ topics }: Metadata): number => topics.reduce((sum, { partitions }) => sum + partitions.reduce((sum, { leaderEpoch, leaderId }) => sum + leaderEpoch * 2 + (leaderId >= 0 ? 1 : 0), 0), 0)
+    const views = await Promise.all(
+      this.running.map(async ({ address }) => await this.#client.metadataFrom(address, topics).catch(() => undefined))
+    )
+    const age = ({ topics }: Metadata): number =>
+      topics.reduce(
+        (sum, { partitions }) =>
+          sum +
+          partitions.reduce((sum, { leaderEpoch, leaderId }) => sum + leaderEpoch * 2 + (leaderId >= 0 ? 1 : 0), 0),
+        0
+      )
     return views.filter(view => view !== undefined).toSorted((a, b) => age(b) - age(a))
   }
 
@@ -197,13 +226,18 @@ export class Cluster {
   }
 
   /** From now on no broker has a connection of this object's, until it is asked for something. */
-  async disconnect (): Promise<void> { await this.#client.disconnect() }
+  async disconnect (): Promise<void> {
+    await this.#client.disconnect()
+  }
 
   /** Every broker lists every broker and the same controller. */
   async isWhole (withinMs = readyMsMax): Promise<void> {
     await this.eventually('all brokers know each other and one controller', withinMs, async () => {
       const views = await this.views([])
-      return views.length === this.nodes.length && views.every(({ brokers, controllerId }) => brokers.length === this.nodes.length && controllerId === views[0]!.controllerId && controllerId >= 0)
+      return views.length === this.nodes.length &&
+        views.every(({ brokers, controllerId }) =>
+          brokers.length === this.nodes.length && controllerId === views[0]!.controllerId && controllerId >= 0
+        )
     })
   }
 
@@ -212,10 +246,17 @@ export class Cluster {
     let last = ''
     await this.eventually(() => `all replicas of ${topic} are in sync: ${last}`, withinMs, async () => {
       const views = await this.views([topic])
-      const bad = views.flatMap(({ topics }, i) => (topics[0]?.partitions ?? []).filter(({ leaderId, isrNodes, replicaNodes, errorCode }) => leaderId < 0 || errorCode !== 0 || isrNodes.length < replicas || replicaNodes.length < replicas)
-        .map(({ index, leaderId, isrNodes, replicaNodes, errorCode }) => `view ${i} partition ${index} error ${errorCode} leader ${leaderId} in sync ${isrNodes.join()} of ${replicaNodes.join()}`))
+      const bad = views.flatMap(({ topics }, i) =>
+        (topics[0]?.partitions ?? []).filter(({ leaderId, isrNodes, replicaNodes, errorCode }) =>
+          leaderId < 0 || errorCode !== 0 || isrNodes.length < replicas || replicaNodes.length < replicas
+        )
+          .map(({ index, leaderId, isrNodes, replicaNodes, errorCode }) =>
+            `view ${i} partition ${index} error ${errorCode} leader ${leaderId} in sync ${isrNodes.join()} of ${replicaNodes.join()}`
+          )
+      )
       last = `${views.length} of ${this.nodes.length} brokers answer; ${bad.slice(0, 3).join('; ')}`
-      return views.length === this.nodes.length && bad.length === 0 && views.every(({ topics }) => topics[0]?.errorCode === 0)
+      return views.length === this.nodes.length && bad.length === 0 &&
+        views.every(({ topics }) => topics[0]?.errorCode === 0)
     })
   }
 
@@ -223,7 +264,9 @@ export class Cluster {
   async eventually (what: string | (() => string), withinMs: number, holds: () => Promise<boolean>): Promise<void> {
     const end = performance.now() + withinMs
     while (!await holds().catch(() => false)) {
-      if (performance.now() > end) throw new Error(`not within ${withinMs} ms: ${typeof what === 'string' ? what : what()}`)
+      if (performance.now() > end) {
+        throw new Error(`not within ${withinMs} ms: ${typeof what === 'string' ? what : what()}`)
+      }
       await sleep(50)
     }
   }
@@ -231,13 +274,19 @@ export class Cluster {
   /** Resident bytes of each broker's process; undefined: it does not run. */
   get memory (): Array<Sample | undefined> {
     return this.nodes.map(({ process }) => {
-      try { return process === undefined ? undefined : { pid: process.pid, bytes: process.rssBytes } } catch { return undefined }
+      try {
+        return process === undefined ? undefined : { pid: process.pid, bytes: process.rssBytes }
+      } catch {
+        return undefined
+      }
     })
   }
 
   /** The same error with what the brokers last logged. */
   withLogs (error: unknown): Error {
-    const logs = this.nodes.map(({ name, state, process, logs }) => `--- ${name} (${state})\n${[...logs.slice(-1), process?.errors ?? ''].join('').slice(-3000)}`)
+    const logs = this.nodes.map(({ name, state, process, logs }) =>
+      `--- ${name} (${state})\n${[...logs.slice(-1), process?.errors ?? ''].join('').slice(-3000)}`
+    )
     return new Error(`${(error as Error).stack ?? String(error)}\n${logs.join('\n')}`)
   }
 

@@ -40,9 +40,13 @@ export class SmallDisk {
     }
   }
 
-  empty (): void { rmSync(this.#filler, { force: true }) }
+  empty (): void {
+    rmSync(this.#filler, { force: true })
+  }
 
-  unmount (): void { execFileSync('umount', ['--lazy', this.folder]) }
+  unmount (): void {
+    execFileSync('umount', ['--lazy', this.folder])
+  }
 }
 
 /** Delays a broker's writes and syncs, by the preloaded module of `bench/slow-fs.ts`. */
@@ -58,11 +62,18 @@ export class SlowDisk {
 
   /** What a broker must be started with. */
   get env (): Readonly<Record<string, string>> {
-    return { SLOW_FS_CONTROL: this.#control, NODE_OPTIONS: `--import=${join(import.meta.dirname, '../../bench/slow-fs.ts')}` }
+    return {
+      SLOW_FS_CONTROL: this.#control,
+      NODE_OPTIONS: `--import=${join(import.meta.dirname, '../../bench/slow-fs.ts')}`
+    }
   }
 
   /** From about a tenth of a second later on each write and sync takes so much longer. */
-  slow (delayMs: number): void { writeFileSync(this.#control, `${this.#dataDir}\n${delayMs}`) }
+  slow (delayMs: number): void {
+    writeFileSync(this.#control, `${this.#dataDir}\n${delayMs}`)
+  }
 
-  heal (): void { writeFileSync(this.#control, '') }
+  heal (): void {
+    writeFileSync(this.#control, '')
+  }
 }

@@ -15,14 +15,19 @@ const groups = Array.from({ length: 40 }, (_, index) => `group-${index}`)
 const firstLevel = new URL('first-level.ts', import.meta.url).href
 const network = await openNetwork('plain', 3)
 /** Brokers get their numbers by their addresses: the first has the groups in memory, the last keeps all from the next level. */
-const [holder, , last] = network.places.map((_, index) => index).sort((a, b) => network.places[a]!.raftAddress < network.places[b]!.raftAddress ? -1 : 1) as [number, number, number]
+const [holder, , last] = network.places.map((_, index) => index).sort((a, b) =>
+  network.places[a]!.raftAddress < network.places[b]!.raftAddress ? -1 : 1
+) as [number, number, number]
 let isRaised = false
 
 const cluster = await Cluster.start({
   network,
   folder: await temporaryFolder(t),
   flags: ['--threads', '1', '--log-flush', 'os'],
-  each: broker => broker === last && !isRaised ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${firstLevel}` } } : {}
+  each: broker =>
+    broker === last && !isRaised
+      ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${firstLevel}` } }
+      : {}
 })
 t.teardown(async () => await cluster.close())
 const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })
@@ -47,7 +52,9 @@ t.test('each group finds what it committed last, before, during and after', asyn
   for (const groupId of groups) await work(groupId)
   const logged = async (): Promise<boolean> => {
     const { topics } = await cluster.look(null)
-    return topics.some(({ name, partitions }) => name === groupsTopic.name && partitions.every(({ isrNodes }) => isrNodes.length === 3))
+    return topics.some(({ name, partitions }) =>
+      name === groupsTopic.name && partitions.every(({ isrNodes }) => isrNodes.length === 3)
+    )
   }
   t.notOk(await logged())
   await cluster.stop(last)

@@ -13,7 +13,11 @@ interface Waiting {
   offset: number
 }
 
-interface Reader { readonly process: number, readonly positions: number[], pollStart: number }
+interface Reader {
+  readonly process: number
+  readonly positions: number[]
+  pollStart: number
+}
 
 /** Most that one fetch brings, and a reader goes back. */
 const recordsMax = 100
@@ -45,9 +49,16 @@ class Model {
 
   constructor (chance: Chance, { keys, producers, readers }: ModelOptions) {
     this.#chance = chance
-    this.#logs = Array.from({ length: keys }, (_, key) => { this.#history.addKey(`key-${key}`); return [] })
+    this.#logs = Array.from({ length: keys }, (_, key) => {
+      this.#history.addKey(`key-${key}`)
+      return []
+    })
     this.#producers = Array.from({ length: producers }, () => this.#producer())
-    this.#readers = Array.from({ length: readers }, () => ({ process: this.#history.addProcess(), positions: this.#logs.map(() => 0), pollStart: -1 }))
+    this.#readers = Array.from({ length: readers }, () => ({
+      process: this.#history.addProcess(),
+      positions: this.#logs.map(() => 0),
+      pollStart: -1
+    }))
   }
 
   run (steps: number): History {
@@ -60,9 +71,15 @@ class Model {
     return this.#history
   }
 
-  #below (end: number): number { return Math.floor(this.#chance.next() * end) }
-  #pick<T> (items: readonly T[]): T { return items[this.#below(items.length)]! }
-  #producer (): { id: number, next: number, waiting: Waiting[] } { return { id: this.#history.addProducer({ atomic: true }), next: 0, waiting: [] } }
+  #below (end: number): number {
+    return Math.floor(this.#chance.next() * end)
+  }
+  #pick<T> (items: readonly T[]): T {
+    return items[this.#below(items.length)]!
+  }
+  #producer (): { id: number, next: number, waiting: Waiting[] } {
+    return { id: this.#history.addProducer({ atomic: true }), next: 0, waiting: [] }
+  }
 
   #step (): void {
     const producer = this.#pick(this.#producers)
@@ -74,21 +91,34 @@ class Model {
         break
       case 3:
       case 4:
-      case 5: this.#arrive(producer.waiting); break
+      case 5:
+        this.#arrive(producer.waiting)
+        break
       case 6:
-      case 7: this.#answer(producer.waiting); break
+      case 7:
+        this.#answer(producer.waiting)
+        break
       case 8:
         if (this.#below(10) === 0) this.#giveUp(producer)
         else if (this.#late.length > 0) this.#arriveLate()
         break
-      case 9: this.#end(); break
-      default: if (this.#readers.length > 0) this.#poll(this.#pick(this.#readers))
+      case 9:
+        this.#end()
+        break
+      default:
+        if (this.#readers.length > 0) this.#poll(this.#pick(this.#readers))
     }
   }
 
   #send (producer: { id: number, next: number, waiting: Waiting[] }): void {
     const count = 1 + this.#below(4)
-    const send = { producer: producer.id, key: this.#below(this.#logs.length), first: producer.next, count, start: this.#now++ }
+    const send = {
+      producer: producer.id,
+      key: this.#below(this.#logs.length),
+      first: producer.next,
+      count,
+      start: this.#now++
+    }
     producer.next += count
     producer.waiting.push({ send, refused: this.#below(10) === 0, offset: -1 })
   }
@@ -106,7 +136,9 @@ class Model {
   #arriveLate (): void {
     const waiting = this.#pick(this.#late)
     this.#arrive(waiting)
-    if (waiting.every(({ offset, refused }) => offset !== -1 || refused)) this.#late = this.#late.filter(other => other !== waiting)
+    if (waiting.every(({ offset, refused }) => offset !== -1 || refused)) {
+      this.#late = this.#late.filter(other => other !== waiting)
+    }
   }
 
   #answer (waiting: Waiting[]): void {
@@ -142,12 +174,23 @@ class Model {
     if (this.#below(20) === 0) {
       const from = Math.max(0, reader.positions[key]! - this.#below(recordsMax))
       reader.positions[key] = from
-      this.#history.reads.push({ process: reader.process, key, start: this.#now++, from: this.#below(2) === 0 ? from : -1 })
+      this.#history.reads.push({
+        process: reader.process,
+        key,
+        start: this.#now++,
+        from: this.#below(2) === 0 ? from : -1
+      })
     } else if (reader.pollStart === -1) {
       reader.pollStart = this.#now++
     } else {
       const from = reader.positions[key]!
-      reader.positions[key] = this.#read(reader.process, key, from, from + this.#below(Math.min(log.length - from, recordsMax) + 1), reader.pollStart)
+      reader.positions[key] = this.#read(
+        reader.process,
+        key,
+        from,
+        from + this.#below(Math.min(log.length - from, recordsMax) + 1),
+        reader.pollStart
+      )
       reader.pollStart = -1
     }
   }

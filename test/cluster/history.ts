@@ -8,11 +8,11 @@
 
 export type Outcome =
   /** The cluster said that it is done. */
-  | 'ok'
+  'ok' |
   /** The cluster said that it is not done and never will be. */
-  | 'fail'
+  'fail' |
   /** Nobody knows: no answer, or one that leaves it open. It may also be done later. */
-  | 'info'
+  'info'
 
 /** A batch of records `first` to `first + count - 1` of one producer to one key. */
 export interface Send {
@@ -119,10 +119,16 @@ export class History {
   }
 
   /** @returns the number of a reader */
-  addProcess (): number { return this.#processes++ }
+  addProcess (): number {
+    return this.#processes++
+  }
 
-  addKey (name: string): number { return this.keys.push(name) - 1 }
+  addKey (name: string): number {
+    return this.keys.push(name) - 1
+  }
 
   /** Operations so far. */
-  get size (): number { return this.sends.length + this.reads.length + this.ends.length }
+  get size (): number {
+    return this.sends.length + this.reads.length + this.ends.length
+  }
 }

@@ -46,13 +46,50 @@ export class Load {
     for (const [partition, key] of this.#keys.entries()) {
       const common = { history, topic, partition, key }
       const chance = (n: number): ReturnType<typeof seededChance> => seededChance(seed * 1000 + partition * 10 + n)
-      this.producers.push(new RawProducer({ ...common, client: this.#client(), chance: chance(0), window: windows[partition % windows.length]!, paceMs: pacesMs[partition % pacesMs.length]!, tempts: true, giveUpMs }))
-      this.#consumers.push(new RawConsumer({ ...common, client: this.#client(), chance: chance(1), asksAnyone: false, wanders: partition % 2 === 1, namesEpoch: partition % 3 !== 0 }))
-      if (followerReads) this.#consumers.push(new RawConsumer({ ...common, client: this.#client(), chance: chance(2), asksAnyone: true, wanders: false, namesEpoch: true }))
+      this.producers.push(
+        new RawProducer({
+          ...common,
+          client: this.#client(),
+          chance: chance(0),
+          window: windows[partition % windows.length]!,
+          paceMs: pacesMs[partition % pacesMs.length]!,
+          tempts: true,
+          giveUpMs
+        })
+      )
+      this.#consumers.push(
+        new RawConsumer({
+          ...common,
+          client: this.#client(),
+          chance: chance(1),
+          asksAnyone: false,
+          wanders: partition % 2 === 1,
+          namesEpoch: partition % 3 !== 0
+        })
+      )
+      if (followerReads) {
+        this.#consumers.push(
+          new RawConsumer({
+            ...common,
+            client: this.#client(),
+            chance: chance(2),
+            asksAnyone: true,
+            wanders: false,
+            namesEpoch: true
+          })
+        )
+      }
     }
-    const real = { addresses: options.addresses, topic, keys: this.#keys, history, chance: seededChance(seed * 1000 + 999), paceMs: 20 }
-    if (libraries) for (const name of realClientNames) this.libraries.push(new RealProducer(name, real))
-    if (groups) for (let i = 0; i < 2; i++) this.#groups.push(new GroupReader(real, `${topic}-group`))
+    const real = {
+      addresses: options.addresses,
+      topic,
+      keys: this.#keys,
+      history,
+      chance: seededChance(seed * 1000 + 999),
+      paceMs: 20
+    }
+    if (libraries) { for (const name of realClientNames) this.libraries.push(new RealProducer(name, real)) }
+    if (groups) { for (let i = 0; i < 2; i++) this.#groups.push(new GroupReader(real, `${topic}-group`)) }
   }
 
   #client (): ClusterClient {
@@ -68,7 +105,9 @@ export class Load {
   }
 
   /** Batches acknowledged so far. */
-  get acknowledged (): number { return [...this.producers, ...this.libraries].reduce((sum, { pulse }) => sum + pulse.count, 0) }
+  get acknowledged (): number {
+    return [...this.producers, ...this.libraries].reduce((sum, { pulse }) => sum + pulse.count, 0)
+  }
 
   /** Resolves when each raw producer got `count` more batches acknowledged. @throws when one does not within `withinMs` */
   async goesOn (count: number, withinMs: number): Promise<void> {
@@ -79,7 +118,11 @@ export class Load {
       if (late === -1) return
       this.throwFaults()
       if (performance.now() > end) {
-        throw new Error(`partition ${late} took ${count - (goals[late]! - this.producers[late]!.pulse.count)} of ${count} batches within ${withinMs} ms; errors so far: ${this.errors}`)
+        throw new Error(
+          `partition ${late} took ${
+            count - (goals[late]! - this.producers[late]!.pulse.count)
+          } of ${count} batches within ${withinMs} ms; errors so far: ${this.errors}`
+        )
       }
       await new Promise(resolve => setTimeout(resolve, 20))
     }
@@ -91,18 +134,30 @@ export class Load {
   }
 
   /** Error answers and silences that were met and survived. */
-  get errors (): string { return textOfCounts([...this.producers, ...this.#consumers]) }
+  get errors (): string {
+    return textOfCounts([...this.producers, ...this.#consumers])
+  }
 
   /** What users of the libraries would have seen. */
-  get userErrors (): string { return textOfCounts([...this.libraries, ...this.#groups]) }
+  get userErrors (): string {
+    return textOfCounts([...this.libraries, ...this.#groups])
+  }
 
   /**
    * Ends all clients, reads everything once more, and checks the history.
    * @param broken  the cluster was made to forget: what clients met then is no surprise
    */
   async finish (broken = false): Promise<Report> {
-    await within(stopMs, Promise.all([...this.producers, ...this.libraries].map(async producer => await producer.stop())), 'producers do not end')
-    await within(stopMs, Promise.all([...this.#consumers, ...this.#groups].map(async reader => await reader.stop())), 'readers do not end')
+    await within(
+      stopMs,
+      Promise.all([...this.producers, ...this.libraries].map(async producer => await producer.stop())),
+      'producers do not end'
+    )
+    await within(
+      stopMs,
+      Promise.all([...this.#consumers, ...this.#groups].map(async reader => await reader.stop())),
+      'readers do not end'
+    )
     const client = this.#client()
     for (const [partition, key] of this.#keys.entries()) {
       await readEverything({ client, history: this.history, topic: this.#options.topic, partition, key })
@@ -119,13 +174,18 @@ export class Load {
 
 function textOfCounts (counters: ReadonlyArray<{ readonly errors: ReadonlyMap<string, number> }>): string {
   const sums = new Map<string, number>()
-  for (const { errors } of counters) for (const [error, count] of errors) sums.set(error, (sums.get(error) ?? 0) + count)
+  for (const { errors } of counters) {
+    for (const [error, count] of errors) sums.set(error, (sums.get(error) ?? 0) + count)
+  }
   return [...sums].toSorted((a, b) => b[1] - a[1]).map(([error, count]) => `${error} ${count}`).join(', ') || 'none'
 }
 
 async function within<T> (ms: number, work: Promise<T>, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined
-  return await Promise.race([work, new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(`${what} within ${ms} ms`)), ms)
-  })]).finally(() => clearTimeout(timer))
+  return await Promise.race([
+    work,
+    new Promise<never>((_resolve, reject) => {
+      timer = setTimeout(() => reject(new Error(`${what} within ${ms} ms`)), ms)
+    })
+  ]).finally(() => clearTimeout(timer))
 }

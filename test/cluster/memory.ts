@@ -5,7 +5,10 @@ const everyMs = 1000
 const warmMs = 30_000
 const lifeMsMin = 90_000
 
-export interface Sample { readonly pid: number, readonly bytes: number }
+export interface Sample {
+  readonly pid: number
+  readonly bytes: number
+}
 
 export interface MemoryOfBroker {
   readonly firstMiB: number
@@ -15,7 +18,10 @@ export interface MemoryOfBroker {
   readonly growthMiBPerMinute: number | undefined
 }
 
-interface Life { readonly moments: number[], readonly mebibytes: number[] }
+interface Life {
+  readonly moments: number[]
+  readonly mebibytes: number[]
+}
 
 export class MemoryWatch {
   readonly #sample: () => ReadonlyArray<Sample | undefined>
@@ -65,7 +71,9 @@ function growthOf ({ moments, mebibytes }: Life): number | undefined {
   const lifeMs = moments.at(-1)! - moments[0]!
   if (lifeMs < lifeMsMin) return undefined
   const begin = moments[0]! + Math.max(warmMs, lifeMs / 2)
-  const points = moments.map((moment, i) => ({ x: (moment - begin) / 60_000, y: mebibytes[i]! })).filter(({ x }) => x >= 0)
+  const points = moments.map((moment, i) => ({ x: (moment - begin) / 60_000, y: mebibytes[i]! })).filter(({ x }) =>
+    x >= 0
+  )
   const meanX = points.reduce((sum, { x }) => sum + x, 0) / points.length
   const meanY = points.reduce((sum, { y }) => sum + y, 0) / points.length
   const spread = points.reduce((sum, { x }) => sum + (x - meanX) ** 2, 0)

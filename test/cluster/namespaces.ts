@@ -41,12 +41,23 @@ export async function enterNamespaces (args: readonly string[]): Promise<number 
   const reasons: string[] = []
   for (const way of ways) {
     // What is needed later is tried now: addresses, a second namespace, a rule.
-    const probe = spawnSync('unshare', [...way, ...always, 'sh', '-c', 'ip link set lo up && unshare --net true && nsenter --net=/proc/self/ns/net true && ip link add probe0 type veth peer name probe1 && ip rule add from 10.77.1.2 to 10.77.2.2 blackhole'], { encoding: 'utf8', timeout: commandMsMax })
+    const probe = spawnSync('unshare', [
+      ...way,
+      ...always,
+      'sh',
+      '-c',
+      'ip link set lo up && unshare --net true && nsenter --net=/proc/self/ns/net true && ip link add probe0 type veth peer name probe1 && ip rule add from 10.77.1.2 to 10.77.2.2 blackhole'
+    ], { encoding: 'utf8', timeout: commandMsMax })
     if (probe.status !== 0) {
       reasons.push((probe.error?.message ?? probe.stderr).trim().split('\n')[0] ?? `ended with ${probe.status}`)
       continue
     }
-    const child = adopt(spawn('unshare', [...way, ...always, process.execPath, ...process.execArgv, ...args], { stdio: 'inherit', env: { ...process.env, [insideVariable]: '1' } }))
+    const child = adopt(
+      spawn('unshare', [...way, ...always, process.execPath, ...process.execArgv, ...args], {
+        stdio: 'inherit',
+        env: { ...process.env, [insideVariable]: '1' }
+      })
+    )
     const [code] = await once(child, 'exit') as [number | null]
     return code ?? 1
   }
@@ -57,7 +68,9 @@ export async function enterNamespaces (args: readonly string[]): Promise<number 
 class Holder {
   readonly #child: ChildProcess
 
-  private constructor (child: ChildProcess) { this.#child = child }
+  private constructor (child: ChildProcess) {
+    this.#child = child
+  }
 
   static async start (): Promise<Holder> {
     const holder = new Holder(adopt(spawn('unshare', ['--net', 'sleep', 'infinity'], { stdio: 'ignore' })))
@@ -72,17 +85,23 @@ class Holder {
     throw new Error('no network namespace could be made')
   }
 
-  get pid (): number { return this.#child.pid! }
+  get pid (): number {
+    return this.#child.pid!
+  }
 
   /** Words before a command that is to run inside. */
-  get enter (): readonly string[] { return ['nsenter', `--net=/proc/${this.pid}/ns/net`] }
+  get enter (): readonly string[] {
+    return ['nsenter', `--net=/proc/${this.pid}/ns/net`]
+  }
 
   async command (...words: readonly string[]): Promise<void> {
     const [program, ...rest] = [...this.enter, ...words]
     await run(program!, rest, { timeout: commandMsMax })
   }
 
-  close (): void { this.#child.kill('SIGKILL') }
+  close (): void {
+    this.#child.kill('SIGKILL')
+  }
 }
 
 const clientsNet = 0
@@ -117,18 +136,34 @@ export class NamespaceNetwork implements Network {
     // A run before this one may have left its end in our own namespace.
     await run('ip', ['link', 'delete', 'e0']).catch(() => {})
     await run('ip', ['link', 'add', 'e0', 'type', 'veth', 'peer', 'name', 'v0', 'netns', String(router.pid)])
-    await connect(router, clientsNet, async (...words) => { await run(words[0]!, words.slice(1)) })
+    await connect(router, clientsNet, async (...words) => {
+      await run(words[0]!, words.slice(1))
+    })
     const brokers: Holder[] = []
     for (let i = 0; i < count; i++) {
       const holder = await Holder.start()
       brokers.push(holder)
-      await router.command('ip', 'link', 'add', `v${netOf(i)}`, 'type', 'veth', 'peer', 'name', 'e0', 'netns', String(holder.pid))
+      await router.command(
+        'ip',
+        'link',
+        'add',
+        `v${netOf(i)}`,
+        'type',
+        'veth',
+        'peer',
+        'name',
+        'e0',
+        'netns',
+        String(holder.pid)
+      )
       await connect(router, netOf(i), async (...words) => await holder.command(...words))
     }
     return new NamespaceNetwork(router, brokers)
   }
 
-  wrapper (broker: number): readonly string[] { return this.#brokers[broker]!.enter }
+  wrapper (broker: number): readonly string[] {
+    return this.#brokers[broker]!.enter
+  }
 
   runs (): void {}
 
@@ -148,7 +183,11 @@ export class NamespaceNetwork implements Network {
 }
 
 /** Gives both ends of a pair their addresses, and the far one its way to all others. */
-async function connect (router: Holder, net: number, inside: (...words: readonly string[]) => Promise<void>): Promise<void> {
+async function connect (
+  router: Holder,
+  net: number,
+  inside: (...words: readonly string[]) => Promise<void>
+): Promise<void> {
   await router.command('ip', 'address', 'add', `${routerAddressOf(net)}/30`, 'dev', `v${net}`)
   await router.command('ip', 'link', 'set', `v${net}`, 'up')
   await inside('ip', 'link', 'set', 'lo', 'up')

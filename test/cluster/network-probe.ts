@@ -9,7 +9,8 @@ import { adopt } from '../../bench/process-stats.ts'
 import { enterNamespaces, isInside } from './namespaces.ts'
 import { type Network, openNetwork } from './network.ts'
 
-const listener = 'const [host, port] = process.argv.slice(1); require("node:net").createServer(s => { s.on("error", () => {}); s.pipe(s) }).listen(Number(port), host, () => console.log("listens"))'
+const listener =
+  'const [host, port] = process.argv.slice(1); require("node:net").createServer(s => { s.on("error", () => {}); s.pipe(s) }).listen(Number(port), host, () => console.log("listens"))'
 const talker = `const [host, port] = process.argv.slice(1)
 let s
 const open = () => { s = require("node:net").connect(Number(port), host); s.on("error", () => {}); s.on("data", d => console.log(String(d))) }
@@ -18,15 +19,28 @@ console.log("talks")`
 /** No packet of a healthy network takes that long; longer than one that is dropped needs to be sent again. */
 const silenceMs = 300
 
-function start (network: Network, place: number, code: string, ...args: readonly string[]): { child: ChildProcess, said: (text: string) => Promise<void>, hasSaid: (text: string) => boolean } {
+function start (
+  network: Network,
+  place: number,
+  code: string,
+  ...args: readonly string[]
+): { child: ChildProcess, said: (text: string) => Promise<void>, hasSaid: (text: string) => boolean } {
   const [command, ...words] = [...network.wrapper(place), process.execPath, '-e', code, ...args]
   const child = adopt(spawn(command!, words, { stdio: ['pipe', 'pipe', 'inherit'] }))
   network.runs(place, child.pid!)
   let all = ''
   const lines = createInterface(child.stdout!)
-  lines.on('line', line => { all += `${line};` })
+  lines.on('line', line => {
+    all += `${line};`
+  })
   const hasSaid = (text: string): boolean => all.includes(text)
-  return { child, hasSaid, said: async text => { while (!hasSaid(text)) await once(lines, 'line', { signal: AbortSignal.timeout(10_000) }) } }
+  return {
+    child,
+    hasSaid,
+    said: async text => {
+      while (!hasSaid(text)) await once(lines, 'line', { signal: AbortSignal.timeout(10_000) })
+    }
+  }
 }
 
 if (process.argv[2] === 'namespaces' && !isInside()) {
@@ -41,7 +55,9 @@ const server = start(network, 0, listener, ...split(here.raftAddress))
 await server.said('listens')
 const client = start(network, 1, talker, ...split(here.toldRaftAddress))
 await client.said('talks')
-const say = (text: string): void => { client.child.stdin!.write(`${text}\n`) }
+const say = (text: string): void => {
+  client.child.stdin!.write(`${text}\n`)
+}
 const silent = async (text: string): Promise<void> => {
   await new Promise(resolve => setTimeout(resolve, silenceMs))
   if (client.hasSaid(text)) throw new Error(`${network.kind}: ${text} came through`)

@@ -12,11 +12,17 @@ t.setTimeout(600_000)
 
 for (const kind of ['proxy', 'namespaces']) {
   t.test(`what is blocked does not pass, until it is healed: ${kind}`, async t => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, 'network-probe.ts'), kind], { encoding: 'utf8', timeout: 300_000 })
+    const { status, stdout, stderr } = spawnSync(process.execPath, [
+      join(import.meta.dirname, 'network-probe.ts'),
+      kind
+    ], { encoding: 'utf8', timeout: 300_000 })
     const refused = /refused: (.*)/.exec(stdout)
     if (refused !== null) return t.pass('left out', { skip: `namespaces are not permitted here: ${refused[1]}` })
     t.equal(status, 0, stderr)
-    t.match(stdout, new RegExp(`^${kind}: .*\nheld back on the way there\nheld back on the way back\nconnected after healing`))
+    t.match(
+      stdout,
+      new RegExp(`^${kind}: .*\nheld back on the way there\nheld back on the way back\nconnected after healing`)
+    )
   })
 }
 
@@ -27,7 +33,12 @@ t.test('replicas that differ are found', async t => {
   const write = (name: string, files: ReadonlyArray<readonly Uint8Array[]>): string => {
     const dataDir = join(root, name)
     mkdirSync(join(dataDir, 'topics', folder), { recursive: true })
-    for (const [i, parts] of files.entries()) writeFileSync(join(dataDir, 'topics', folder, `${String(i).padStart(20, '0')}.log`), Buffer.concat([...parts, Buffer.alloc(100)]))
+    for (const [i, parts] of files.entries()) {
+      writeFileSync(
+        join(dataDir, 'topics', folder, `${String(i).padStart(20, '0')}.log`),
+        Buffer.concat([...parts, Buffer.alloc(100)])
+      )
+    }
     return dataDir
   }
   const [a, b, c] = batches as [Uint8Array, Uint8Array, Uint8Array]

@@ -28,14 +28,14 @@ export interface Network {
   /** Whether what clients send can be held back too. */
   readonly canBlockClients: boolean
   /** Words before a broker's own command line, so that it runs at its place. */
-  wrapper (broker: number): readonly string[]
+  wrapper(broker: number): readonly string[]
   /** A broker runs as this process from now on. */
-  runs (broker: number, pid: number): void
+  runs(broker: number, pid: number): void
   /** From now on nothing that `from` sends comes to `to`; connections are not told. One direction only. */
-  block (from: Party, to: Party): Promise<void>
+  block(from: Party, to: Party): Promise<void>
   /** Everything passes again. */
-  heal (): Promise<void>
-  close (): Promise<void>
+  heal(): Promise<void>
+  close(): Promise<void>
 }
 
 export const networkKinds = ['namespaces', 'proxy', 'plain'] as const
@@ -43,9 +43,12 @@ export type NetworkKind = typeof networkKinds[number]
 
 export async function openNetwork (kind: NetworkKind, brokers: number): Promise<Network> {
   switch (kind) {
-    case 'namespaces': return await NamespaceNetwork.open(brokers)
-    case 'proxy': return await ProxyNetwork.open(brokers)
-    case 'plain': return await plainNetwork(brokers)
+    case 'namespaces':
+      return await NamespaceNetwork.open(brokers)
+    case 'proxy':
+      return await ProxyNetwork.open(brokers)
+    case 'plain':
+      return await plainNetwork(brokers)
   }
 }
 
@@ -61,7 +64,9 @@ async function plainNetwork (brokers: number): Promise<Network> {
     canBlockClients: false,
     wrapper: () => [],
     runs: () => {},
-    block: async () => { throw new Error('this network cannot be broken') },
+    block: async () => {
+      throw new Error('this network cannot be broken')
+    },
     heal: async () => {},
     close: async () => {}
   }

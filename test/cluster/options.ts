@@ -42,10 +42,14 @@ export function faultOptions (args: readonly string[]): FaultOptions {
   })
   const number = (name: 'minutes' | 'seed' | 'brokers' | 'messages', least: number, most: number): number => {
     const value = Number(values[name])
-    if (!Number.isFinite(value) || value < least || value > most || (name !== 'minutes' && !Number.isInteger(value))) throw new Error(`--${name} ${values[name]}: expected ${least} to ${most}`)
+    if (!Number.isFinite(value) || value < least || value > most || (name !== 'minutes' && !Number.isInteger(value))) {
+      throw new Error(`--${name} ${values[name]}: expected ${least} to ${most}`)
+    }
     return value
   }
-  if (values.network !== 'auto' && !networkKinds.includes(values.network as NetworkKind)) throw new Error(`--network ${values.network}: there are auto, ${networkKinds.join(', ')}`)
+  if (values.network !== 'auto' && !networkKinds.includes(values.network as NetworkKind)) {
+    throw new Error(`--network ${values.network}: there are auto, ${networkKinds.join(', ')}`)
+  }
   return {
     minutes: number('minutes', 0, 24 * 60),
     seed: number('seed', 0, 2 ** 31),

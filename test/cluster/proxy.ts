@@ -34,20 +34,31 @@ export class ProxyNetwork implements Network {
   static async open (count: number): Promise<ProxyNetwork> {
     const places: Place[] = []
     for (let i = 0; i < count; i++) {
-      places.push({ host: '127.0.0.1', clientPort: await freePort(), raftAddress: `127.0.0.1:${await freePort()}`, toldRaftAddress: `127.0.0.1:${await freePort()}` })
+      places.push({
+        host: '127.0.0.1',
+        clientPort: await freePort(),
+        raftAddress: `127.0.0.1:${await freePort()}`,
+        toldRaftAddress: `127.0.0.1:${await freePort()}`
+      })
     }
     const network = new ProxyNetwork(places)
     for (const [i, { toldRaftAddress }] of places.entries()) {
       const server = createServer({ allowHalfOpen: false, pauseOnConnect: true }, socket => network.#accept(socket, i))
       network.#servers.push(server)
-      await new Promise<void>((resolve, reject) => server.once('error', reject).listen(portOf(toldRaftAddress), '127.0.0.1', resolve))
+      await new Promise<void>((resolve, reject) =>
+        server.once('error', reject).listen(portOf(toldRaftAddress), '127.0.0.1', resolve)
+      )
     }
     return network
   }
 
-  wrapper (): readonly string[] { return [] }
+  wrapper (): readonly string[] {
+    return []
+  }
 
-  runs (broker: number, pid: number): void { this.#pids[broker] = pid }
+  runs (broker: number, pid: number): void {
+    this.#pids[broker] = pid
+  }
 
   async block (from: Party, to: Party): Promise<void> {
     if (from === 'clients' || to === 'clients') throw new Error('proxies stand between brokers only')
@@ -73,7 +84,9 @@ export class ProxyNetwork implements Network {
     this.#pipes.add(pipe)
     near.setNoDelay(true)
     near.on('error', () => {})
-    near.on('data', bytes => { if (pipe.far?.write(bytes) === false) near.pause() })
+    near.on('data', bytes => {
+      if (pipe.far?.write(bytes) === false) near.pause()
+    })
     near.once('close', () => {
       this.#pipes.delete(pipe)
       pipe.far?.destroy()
@@ -90,7 +103,9 @@ export class ProxyNetwork implements Network {
     return -1
   }
 
-  #isBlocked (from: number | undefined, to: number | undefined): boolean { return this.#blocked.has(`${from}>${to}`) }
+  #isBlocked (from: number | undefined, to: number | undefined): boolean {
+    return this.#blocked.has(`${from}>${to}`)
+  }
 
   /** Lets flow what may flow. */
   #steer (pipe: Pipe): void {
@@ -111,7 +126,9 @@ export class ProxyNetwork implements Network {
     const far = pipe.far = connect(portOf(this.places[pipe.to]!.raftAddress), '127.0.0.1')
     far.setNoDelay(true)
     far.on('error', () => {})
-    far.on('data', bytes => { if (!near.write(bytes)) far.pause() })
+    far.on('data', bytes => {
+      if (!near.write(bytes)) far.pause()
+    })
     far.on('drain', () => this.#steer(pipe))
     near.on('drain', () => this.#steer(pipe))
     far.once('close', () => near.destroy())
@@ -131,7 +148,11 @@ function ownsSocket (pid: number, ownPort: number, otherPort: number): boolean {
     const inode = line?.trim().split(/\s+/)[9]
     if (inode === undefined) return false
     return readdirSync(`/proc/${pid}/fd`).some(fd => {
-      try { return readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]` } catch { return false }
+      try {
+        return readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`
+      } catch {
+        return false
+      }
     })
   } catch {
     return false // it has ended meanwhile

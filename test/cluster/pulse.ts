@@ -2,9 +2,13 @@
 export class Pulse {
   readonly #times: number[] = []
 
-  beat (moment = performance.now()): void { this.#times.push(moment) }
+  beat (moment = performance.now()): void {
+    this.#times.push(moment)
+  }
 
-  get count (): number { return this.#times.length }
+  get count (): number {
+    return this.#times.length
+  }
 
   /**
    * The longest time without a success of those that touch `from` to `end`, each in full: from the last success before to the

@@ -5,7 +5,14 @@
 import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
 import type { Chance } from '../../src/base/prng.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'
-import { baseOffsetOf, batchBytesOf, batchHeaderBytes, isControl, nextOffsetOf, recordCountOf } from '../../src/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  isControl,
+  nextOffsetOf,
+  recordCountOf
+} from '../../src/record/record-batch.ts'
 import { readRecords } from '../../src/record/records.ts'
 import { type ClusterClient, sleep } from './cluster-client.ts'
 import { type History, valueIn } from './history.ts'
@@ -49,10 +56,17 @@ export function recordsFrom (bytes: Uint8Array | null, from: number): Omit<Fetch
   const values: number[] = []
   let next = from
   if (bytes === null) return { offsets, values, next }
-  for (let at = 0; at + batchHeaderBytes <= bytes.length && at + batchBytesOf(bytes, at) <= bytes.length; at += batchBytesOf(bytes, at)) {
+  for (
+    let at = 0;
+    at + batchHeaderBytes <= bytes.length && at + batchBytesOf(bytes, at) <= bytes.length;
+    at += batchBytesOf(bytes, at)
+  ) {
     next = Math.max(next, nextOffsetOf(bytes, at))
     if (isControl(bytes, at)) continue
-    for (const { offsetDelta, value } of readRecords(bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)), recordCountOf(bytes, at))) {
+    for (const { offsetDelta, value } of readRecords(
+      bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)),
+      recordCountOf(bytes, at)
+    )) {
       const offset = baseOffsetOf(bytes, at) + offsetDelta
       if (offset < from) continue
       offsets.push(offset)
@@ -63,15 +77,32 @@ export function recordsFrom (bytes: Uint8Array | null, from: number): Omit<Fetch
 }
 
 /** @throws when there is no answer in time */
-export async function fetchOnce (client: ClusterClient, address: string, topic: string, partition: number, from: number, leaderEpoch = -1): Promise<Fetched> {
+export async function fetchOnce (
+  client: ClusterClient,
+  address: string,
+  topic: string,
+  partition: number,
+  from: number,
+  leaderEpoch = -1
+): Promise<Fetched> {
   const response = await client.call(address, fetch, 12, {
     maxWaitMs,
     minBytes: 1,
     maxBytes: fetchBytes * 2,
-    topics: [{ name: topic, partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: fetchBytes, currentLeaderEpoch: leaderEpoch }] }]
+    topics: [{
+      name: topic,
+      partitions: [{
+        index: partition,
+        fetchOffset: from,
+        partitionMaxBytes: fetchBytes,
+        currentLeaderEpoch: leaderEpoch
+      }]
+    }]
   }, client.answerMs + maxWaitMs)
   const { errorCode, records, currentLeader } = response.topics[0]!.partitions[0]!
-  if (currentLeader != null && currentLeader.leaderId >= 0) client.learn(topic, partition, currentLeader.leaderId, currentLeader.leaderEpoch)
+  if (currentLeader != null && currentLeader.leaderId >= 0) {
+    client.learn(topic, partition, currentLeader.leaderId, currentLeader.leaderEpoch)
+  }
   return { errorCode, ...recordsFrom(errorCode === 0 ? records : null, from) }
 }
 
@@ -90,7 +121,9 @@ export class RawConsumer {
   }
 
   start (): void {
-    this.#done = this.#run().catch((error: Error) => { this.faults.push(`reader of ${this.#where}: ${error.stack ?? error.message}`) })
+    this.#done = this.#run().catch((error: Error) => {
+      this.faults.push(`reader of ${this.#where}: ${error.stack ?? error.message}`)
+    })
   }
 
   async stop (): Promise<void> {
@@ -98,7 +131,9 @@ export class RawConsumer {
     await this.#done
   }
 
-  get #where (): string { return `${this.#options.topic}/${this.#options.partition}` }
+  get #where (): string {
+    return `${this.#options.topic}/${this.#options.partition}`
+  }
 
   async #run (): Promise<void> {
     const { client, chance, topic, partition, wanders, asksAnyone } = this.#options
@@ -121,7 +156,14 @@ export class RawConsumer {
     const start = performance.now()
     let fetched: Fetched
     try {
-      fetched = await fetchOnce(client, address, topic, partition, this.#position, namesEpoch ? client.epochOf(topic, partition) : -1)
+      fetched = await fetchOnce(
+        client,
+        address,
+        topic,
+        partition,
+        this.#position,
+        namesEpoch ? client.epochOf(topic, partition) : -1
+      )
     } catch {
       this.#failed('no answer', address)
       return false
@@ -130,10 +172,16 @@ export class RawConsumer {
     if (errorCode !== 0) {
       this.#failed(errorName(errorCode), address)
       // It asks only for what it was led to: that is never out of range.
-      if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE ? namesEpoch : !isRetriable(errorCode)) this.faults.push(`reader of ${this.#where}: ${errorName(errorCode)} from ${address} at offset ${this.#position}`)
+      if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE ? namesEpoch : !isRetriable(errorCode)) {
+        this.faults.push(
+          `reader of ${this.#where}: ${errorName(errorCode)} from ${address} at offset ${this.#position}`
+        )
+      }
       return false
     }
-    if (offsets.length > 0) history.reads.push({ process: this.#process, key, start, end: performance.now(), offsets, values })
+    if (offsets.length > 0) {
+      history.reads.push({ process: this.#process, key, start, end: performance.now(), offsets, values })
+    }
     this.#position = next
     return true
   }
@@ -159,7 +207,13 @@ export class RawConsumer {
 }
 
 /** Reads a whole partition, by a reader of its own, as the last thing of a history. @throws when it is not read within `withinMs` */
-export async function readEverything ({ client, history, topic, partition, key }: Pick<RawConsumerOptions, 'client' | 'history' | 'topic' | 'partition' | 'key'>, withinMs = 60_000): Promise<void> {
+export async function readEverything (
+  { client, history, topic, partition, key }: Pick<
+    RawConsumerOptions,
+    'client' | 'history' | 'topic' | 'partition' | 'key'
+  >,
+  withinMs = 60_000
+): Promise<void> {
   const process = history.addProcess()
   history.lastReaders.add(process)
   const deadline = performance.now() + withinMs
@@ -167,7 +221,13 @@ export async function readEverything ({ client, history, topic, partition, key }
   let position = 0
   let last = ''
   while (end === undefined || position < end) {
-    if (performance.now() > deadline) throw new Error(`${topic}/${partition} could not be read: at ${position} of ${end ?? 'an unknown end'} after ${withinMs} ms: ${last}`)
+    if (performance.now() > deadline) {
+      throw new Error(
+        `${topic}/${partition} could not be read: at ${position} of ${
+          end ?? 'an unknown end'
+        } after ${withinMs} ms: ${last}`
+      )
+    }
     const start = performance.now()
     const address = await client.leaderOf(topic, partition)
     try {

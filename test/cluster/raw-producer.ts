@@ -74,10 +74,14 @@ export class RawProducer {
   #stopping = false
   #done: Promise<void> = Promise.resolve()
 
-  constructor (options: RawProducerOptions) { this.#options = options }
+  constructor (options: RawProducerOptions) {
+    this.#options = options
+  }
 
   start (): void {
-    this.#done = this.#run().catch((error: Error) => { this.faults.push(`producer of ${this.#where}: ${error.stack ?? error.message}`) })
+    this.#done = this.#run().catch((error: Error) => {
+      this.faults.push(`producer of ${this.#where}: ${error.stack ?? error.message}`)
+    })
   }
 
   /** Sends nothing new, and resolves when everything is answered or given up. */
@@ -86,7 +90,9 @@ export class RawProducer {
     await this.#done
   }
 
-  get #where (): string { return `${this.#options.topic}/${this.#options.partition}` }
+  get #where (): string {
+    return `${this.#options.topic}/${this.#options.partition}`
+  }
 
   async #run (): Promise<void> {
     const { client, topic, partition, paceMs, retryMs = hastyMs, giveUpMs = 60_000 } = this.#options
@@ -96,7 +102,9 @@ export class RawProducer {
       const now = performance.now()
       if (this.#unanswered.some(({ start }) => now - start > giveUpMs)) {
         // Refused for good by every leader there is: what came before it, and was acknowledged, is not known to the cluster.
-        if (this.#lastCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) this.faults.push(`producer of ${this.#where}: the cluster has lost its place in the sequence`)
+        if (this.#lastCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
+          this.faults.push(`producer of ${this.#where}: the cluster has lost its place in the sequence`)
+        }
         this.#giveUp(identity)
         continue
       }
@@ -105,9 +113,13 @@ export class RawProducer {
         await sleep(retryMs)
         continue
       }
-      if (!this.#stopping) while (this.#unanswered.length < this.#options.window) this.#unanswered.push(this.#next(identity))
+      if (!this.#stopping) {
+        while (this.#unanswered.length < this.#options.window) this.#unanswered.push(this.#next(identity))
+      }
       const wentWell = await this.#round(identity, address)
-      if (wentWell && this.#options.tempts === true && ++this.#rounds % temptEvery === 0) await this.#tempt(identity, address)
+      if (wentWell && this.#options.tempts === true && ++this.#rounds % temptEvery === 0) {
+        await this.#tempt(identity, address)
+      }
       failedRounds = wentWell ? 0 : failedRounds + 1
       await sleep(wentWell ? paceMs : failedRounds < hastyRounds ? retryMs : patientMs)
     }
@@ -115,8 +127,13 @@ export class RawProducer {
 
   async #begin (): Promise<Identity> {
     const { client, history } = this.#options
-    const { producerId, producerEpoch } = await client.ask(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 60_000 },
-      response => response.errorCode === 0 ? response : undefined, 120_000)
+    const { producerId, producerEpoch } = await client.ask(
+      initProducerId,
+      4,
+      { transactionalId: null, transactionTimeoutMs: 60_000 },
+      response => response.errorCode === 0 ? response : undefined,
+      120_000
+    )
     return { producer: history.addProducer({ atomic: true }), producerId, epoch: producerEpoch, number: 0, sequence: 0 }
   }
 
@@ -138,12 +155,22 @@ export class RawProducer {
     return { bytes, first, count, start: performance.now() }
   }
 
-  #build ({ producer, producerId, epoch, sequence }: Identity, first: number, count: number, filling: string): Uint8Array {
+  #build (
+    { producer, producerId, epoch, sequence }: Identity,
+    first: number,
+    count: number,
+    filling: string
+  ): Uint8Array {
     const values = Array.from({ length: count }, (_, i) => textOf(producer, first + i, filling))
     return batchOf(values, { producerId, producerEpoch: epoch, baseSequence: sequence, timestamp: Date.now() })
   }
 
-  #record ({ producer }: Identity, { first, count, start }: Batch, outcome: 'ok' | 'info' | 'fail', offset: number): void {
+  #record (
+    { producer }: Identity,
+    { first, count, start }: Batch,
+    outcome: 'ok' | 'info' | 'fail',
+    offset: number
+  ): void {
     const end = outcome === 'info' ? Infinity : performance.now()
     this.#options.history.sends.push({ producer, key: this.#options.key, first, count, start, end, outcome, offset })
   }
@@ -179,11 +206,17 @@ export class RawProducer {
   async #append (address: string, bytes: Uint8Array): Promise<{ errorCode: number, baseOffset: number }> {
     const { client, topic, partition } = this.#options
     try {
-      const response = await client.call(address, produce, 10, { acks: -1, timeoutMs: client.answerMs * 2, topics: [{ name: topic, partitions: [{ index: partition, records: bytes }] }] })
+      const response = await client.call(address, produce, 10, {
+        acks: -1,
+        timeoutMs: client.answerMs * 2,
+        topics: [{ name: topic, partitions: [{ index: partition, records: bytes }] }]
+      })
       const { errorCode, baseOffset, currentLeader } = response.topics[0]!.partitions[0]!
       if (errorCode !== 0) this.#count(errorName(errorCode))
       for (const { nodeId, host, port } of response.nodeEndpoints ?? []) client.learnNode(nodeId, host, port)
-      if (currentLeader != null && currentLeader.leaderId >= 0) client.learn(topic, partition, currentLeader.leaderId, currentLeader.leaderEpoch)
+      if (currentLeader != null && currentLeader.leaderId >= 0) {
+        client.learn(topic, partition, currentLeader.leaderId, currentLeader.leaderEpoch)
+      }
       return { errorCode, baseOffset }
     } catch {
       this.#count('no answer')
@@ -191,7 +224,9 @@ export class RawProducer {
     }
   }
 
-  #count (error: string): void { this.errors.set(error, (this.errors.get(error) ?? 0) + 1) }
+  #count (error: string): void {
+    this.errors.set(error, (this.errors.get(error) ?? 0) + 1)
+  }
 
   /** @throws never: what is wrong becomes a fault or shows in the history */
   async #tempt (identity: Identity, address: string): Promise<void> {
@@ -199,7 +234,9 @@ export class RawProducer {
     if (last !== undefined && this.#options.chance.next() < 0.5) {
       const { errorCode, baseOffset } = await this.#append(address, last.batch.bytes)
       if (errorCode === 0 && last.offset !== -1 && baseOffset !== -1 && baseOffset !== last.offset) {
-        this.faults.push(`producer of ${this.#where}: a batch acknowledged at ${last.offset} was sent again and acknowledged at ${baseOffset}`)
+        this.faults.push(
+          `producer of ${this.#where}: a batch acknowledged at ${last.offset} was sent again and acknowledged at ${baseOffset}`
+        )
       }
       return
     }

@@ -28,7 +28,10 @@ export function checkReadOrder (history: History, logs: readonly LogOfKey[], ano
 
 function checkStep (history: History, log: LogOfKey, read: Poll, from: number, anomalies: Anomalies): void {
   const first = read.offsets[0]!
-  const who = (): string => `reader ${read.process} of ${history.keys[read.key]} was due at ${from} and got ${nameOf(read.values[0]!)} at ${first}`
+  const who = (): string =>
+    `reader ${read.process} of ${history.keys[read.key]} was due at ${from} and got ${
+      nameOf(read.values[0]!)
+    } at ${first}`
   if (first < from) {
     anomalies.add('nonmonotonic-poll', who)
   } else if (first > from) {
@@ -45,7 +48,9 @@ function checkInside (history: History, log: LogOfKey, { process, key, offsets }
       anomalies.add('int-nonmonotonic-poll', who)
     } else if (offset > before + 1) {
       const skipped = log.firstIn(before + 1, offset)
-      if (skipped !== -1) anomalies.add('int-poll-skip', () => `${who()}, past ${nameOf(log.at(skipped)!)} at ${skipped}`)
+      if (skipped !== -1) {
+        anomalies.add('int-poll-skip', () => `${who()}, past ${nameOf(log.at(skipped)!)} at ${skipped}`)
+      }
     }
   }
 }

@@ -14,7 +14,7 @@ type SendBatch = (partition: number, texts: readonly string[]) => Promise<number
 
 interface Sender {
   readonly send: SendBatch
-  close (): Promise<void>
+  close(): Promise<void>
 }
 
 export interface RealClientOptions {
@@ -36,7 +36,11 @@ const batchRecordsMax = 4
 
 const openers = {
   kafkajs: async ({ addresses, topic }: RealClientOptions): Promise<Sender> => {
-    const producer: Producer = newKafka(addresses).producer({ idempotent: true, maxInFlightRequests: 1, allowAutoTopicCreation: false })
+    const producer: Producer = newKafka(addresses).producer({
+      idempotent: true,
+      maxInFlightRequests: 1,
+      allowAutoTopicCreation: false
+    })
     await producer.connect()
     return {
       send: async (partition, texts) => {
@@ -47,11 +51,21 @@ const openers = {
     }
   },
   platformatic: async ({ addresses, topic }: RealClientOptions): Promise<Sender> => {
-    const producer = new PlatformaticProducer({ clientId, bootstrapBrokers: [...addresses], idempotent: true, autocreateTopics: false, requestTimeout: answerMsMax, connectTimeout: answerMsMax })
+    const producer = new PlatformaticProducer({
+      clientId,
+      bootstrapBrokers: [...addresses],
+      idempotent: true,
+      autocreateTopics: false,
+      requestTimeout: answerMsMax,
+      connectTimeout: answerMsMax
+    })
     producer.on('error', () => {})
     return {
       send: async (partition, texts) => {
-        const { offsets } = await producer.send({ acks: -1, messages: texts.map(text => ({ topic, partition, value: Buffer.from(text) })) })
+        const { offsets } = await producer.send({
+          acks: -1,
+          messages: texts.map(text => ({ topic, partition, value: Buffer.from(text) }))
+        })
         return Number(offsets?.[0]?.offset ?? -1)
       },
       close: async () => await producer.close(true)
@@ -63,7 +77,13 @@ export type RealClientName = keyof typeof openers
 export const realClientNames = Object.keys(openers) as readonly RealClientName[]
 
 function newKafka (addresses: readonly string[]): kafkajs.Kafka {
-  return new kafkajs.Kafka({ clientId, brokers: [...addresses], logLevel: kafkajs.logLevel.NOTHING, requestTimeout: answerMsMax, connectionTimeout: answerMsMax })
+  return new kafkajs.Kafka({
+    clientId,
+    brokers: [...addresses],
+    logLevel: kafkajs.logLevel.NOTHING,
+    requestTimeout: answerMsMax,
+    connectionTimeout: answerMsMax
+  })
 }
 
 /** A producer of one of the libraries. After an error it begins anew, as another producer: what became of the batch is not known. */
@@ -81,7 +101,9 @@ export class RealProducer {
     this.#options = options
   }
 
-  start (): void { this.#done = this.#run() }
+  start (): void {
+    this.#done = this.#run()
+  }
 
   async stop (): Promise<void> {
     this.#stopping = true
@@ -116,7 +138,10 @@ export class RealProducer {
     const start = performance.now()
     const send = { producer, key: keys[partition]!, first, count, start }
     try {
-      const offset = await within(sendMsMax, sender.send(partition, Array.from({ length: count }, (_, i) => textOf(producer, first + i))))
+      const offset = await within(
+        sendMsMax,
+        sender.send(partition, Array.from({ length: count }, (_, i) => textOf(producer, first + i)))
+      )
       history.sends.push({ ...send, end: performance.now(), outcome: 'ok', offset })
       this.pulse.beat()
       return count
@@ -137,7 +162,13 @@ export class GroupReader {
   constructor (options: RealClientOptions, groupId: string) {
     this.#options = options
     this.#process = options.history.addProcess()
-    this.#consumer = newKafka(options.addresses).consumer({ groupId, sessionTimeout: 10_000, heartbeatInterval: 500, rebalanceTimeout: 10_000, maxWaitTimeInMs: 200 })
+    this.#consumer = newKafka(options.addresses).consumer({
+      groupId,
+      sessionTimeout: 10_000,
+      heartbeatInterval: 500,
+      rebalanceTimeout: 10_000,
+      maxWaitTimeInMs: 200
+    })
   }
 
   async start (): Promise<void> {
@@ -152,22 +183,37 @@ export class GroupReader {
     })
     await within(sendMsMax, this.#consumer.connect())
     await within(sendMsMax, this.#consumer.subscribe({ topic, fromBeginning: true }))
-    await within(sendMsMax, this.#consumer.run({
-      eachBatch: async ({ batch: { partition, messages } }) => {
-        const now = performance.now()
-        history.reads.push({ process, key: keys[partition]!, start: now, end: now, offsets: messages.map(({ offset }) => Number(offset)), values: messages.map(({ value }) => valueIn(value?.toString('latin1') ?? '')) })
-      }
-    }))
+    await within(
+      sendMsMax,
+      this.#consumer.run({
+        eachBatch: async ({ batch: { partition, messages } }) => {
+          const now = performance.now()
+          history.reads.push({
+            process,
+            key: keys[partition]!,
+            start: now,
+            end: now,
+            offsets: messages.map(({ offset }) => Number(offset)),
+            values: messages.map(({ value }) => valueIn(value?.toString('latin1') ?? ''))
+          })
+        }
+      })
+    )
   }
 
-  async stop (): Promise<void> { await within(answerMsMax, this.#consumer.disconnect()).catch(() => {}) }
+  async stop (): Promise<void> {
+    await within(answerMsMax, this.#consumer.disconnect()).catch(() => {})
+  }
 }
 
 /** @throws after `ms`; what was begun goes on by itself and is not waited for */
 async function within<T> (ms: number, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   work.catch(() => {})
-  return await Promise.race([work, new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(`not within ${ms} ms`)), ms)
-  })]).finally(() => clearTimeout(timer))
+  return await Promise.race([
+    work,
+    new Promise<never>((_resolve, reject) => {
+      timer = setTimeout(() => reject(new Error(`not within ${ms} ms`)), ms)
+    })
+  ]).finally(() => clearTimeout(timer))
 }

@@ -15,7 +15,9 @@ class Knowledge {
   #highest = -1
 
   /** @param known  by `since` */
-  constructor (known: readonly Known[]) { this.#known = known }
+  constructor (known: readonly Known[]) {
+    this.#known = known
+  }
 
   /** The highest offset known before `moment`; -1: none. */
   before (moment: number): number {
@@ -26,7 +28,10 @@ class Knowledge {
   }
 }
 
-function byKeyAndStart<T extends { readonly key: number, readonly start: number }> (history: History, operations: readonly T[]): T[][] {
+function byKeyAndStart<T extends { readonly key: number, readonly start: number }> (
+  history: History,
+  operations: readonly T[]
+): T[][] {
   const byKey: T[][] = history.keys.map(() => [])
   for (const operation of operations) byKey[operation.key]!.push(operation)
   for (const list of byKey) list.sort((a, b) => a.start - b.start)
@@ -34,13 +39,26 @@ function byKeyAndStart<T extends { readonly key: number, readonly start: number 
 }
 
 /** @param offsetOf  of a send's first record; NaN: nobody knows */
-export function checkRealTime (history: History, known: readonly Known[][], offsetOf: (send: Send) => number, anomalies: Anomalies): void {
+export function checkRealTime (
+  history: History,
+  known: readonly Known[][],
+  offsetOf: (send: Send) => number,
+  anomalies: Anomalies
+): void {
   for (const [key, sends] of byKeyAndStart(history, history.sends).entries()) {
     const knowledge = new Knowledge(known[key]!)
     for (const send of sends) {
       const highest = knowledge.before(send.start)
       const offset = offsetOf(send)
-      if (offset <= highest) anomalies.add('realtime-reorder', () => `${send.producer}:${send.first} stands at offset ${offset} of ${history.keys[key]}, and was sent when offset ${highest} was known`)
+      if (offset <= highest) {
+        anomalies.add(
+          'realtime-reorder',
+          () =>
+            `${send.producer}:${send.first} stands at offset ${offset} of ${
+              history.keys[key]
+            }, and was sent when offset ${highest} was known`
+        )
+      }
     }
   }
 }
@@ -50,7 +68,13 @@ export function checkEnds (history: History, known: readonly Known[][], anomalie
     const knowledge = new Knowledge(known[key]!)
     for (const { process, start, offset } of ends) {
       const highest = knowledge.before(start)
-      if (offset <= highest) anomalies.add('stale-end', () => `reader ${process} was told that ${history.keys[key]} ends at ${offset}, when offset ${highest} was known`)
+      if (offset <= highest) {
+        anomalies.add(
+          'stale-end',
+          () =>
+            `reader ${process} was told that ${history.keys[key]} ends at ${offset}, when offset ${highest} was known`
+        )
+      }
     }
   }
 }

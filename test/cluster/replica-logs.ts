@@ -4,7 +4,16 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { baseOffsetOf, batchBytesOf, batchHeaderBytes, crcOf, leaderEpochOf, isControl, nextOffsetOf, recordCountOf } from '../../src/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  crcOf,
+  leaderEpochOf,
+  isControl,
+  nextOffsetOf,
+  recordCountOf
+} from '../../src/record/record-batch.ts'
 
 interface StoredBatch {
   readonly baseOffset: number
@@ -27,7 +36,10 @@ const problemsMax = 20
  * @param dataDirs  of stopped brokers
  * @param required  by group folder, the end up to which every replica must hold everything; others only must not differ
  */
-export function compareReplicas (dataDirs: readonly string[], required: ReadonlyMap<string, number> = new Map()): Comparison {
+export function compareReplicas (
+  dataDirs: readonly string[],
+  required: ReadonlyMap<string, number> = new Map()
+): Comparison {
   const problems: string[] = []
   let compared = 0
   const folders = new Set(dataDirs.flatMap(dataDir => foldersIn(dataDir)))
@@ -45,11 +57,15 @@ export function compareReplicas (dataDirs: readonly string[], required: Readonly
         }
         compared++
         if (other.batch.identity !== batch.identity && problems.length < problemsMax) {
-          problems.push(`${folder} differs at offset ${batch.baseOffset}: ${batch.identity} in ${dataDir}, ${other.batch.identity} in ${other.dataDir}`)
+          problems.push(
+            `${folder} differs at offset ${batch.baseOffset}: ${batch.identity} in ${dataDir}, ${other.batch.identity} in ${other.dataDir}`
+          )
         }
       }
       const due = required.get(folder)
-      if (due !== undefined && end < due && problems.length < problemsMax) problems.push(`${folder} ends at ${end} in ${dataDir}, and ${due} was committed`)
+      if (due !== undefined && end < due && problems.length < problemsMax) {
+        problems.push(`${folder} ends at ${end} in ${dataDir}, and ${due} was committed`)
+      }
     }
   }
   return { compared, problems }
@@ -58,7 +74,10 @@ export function compareReplicas (dataDirs: readonly string[], required: Readonly
 /** Counts the messages for clients in the logs of one broker, which may be running. @param topicPrefix  of the topic's id */
 export function storedMessages (dataDir: string, topicPrefix: string): number {
   const folders = foldersIn(dataDir).filter(folder => folder.startsWith(topicPrefix))
-  return folders.reduce((sum, folder) => sum + batchesIn(join(dataDir, 'topics', folder)).reduce((sum, { messages }) => sum + messages, 0), 0)
+  return folders.reduce(
+    (sum, folder) => sum + batchesIn(join(dataDir, 'topics', folder)).reduce((sum, { messages }) => sum + messages, 0),
+    0
+  )
 }
 
 function foldersIn (dataDir: string): string[] {
@@ -70,13 +89,20 @@ function foldersIn (dataDir: string): string[] {
 }
 
 /** The batches of one replica, in order, up to the space that is only reserved. */
-function * batchesIn (folder: string): Generator<StoredBatch> {
+function* batchesIn (folder: string): Generator<StoredBatch> {
   for (const file of readdirSync(folder).filter(name => name.endsWith('.log')).sort()) {
     const bytes = readFileSync(join(folder, file))
     for (let at = 0; at + batchHeaderBytes <= bytes.length;) {
       const size = batchBytesOf(bytes, at)
       if (size < batchHeaderBytes || at + size > bytes.length) break
-      yield { baseOffset: baseOffsetOf(bytes, at), end: nextOffsetOf(bytes, at), identity: `term ${leaderEpochOf(bytes, at)} crc ${crcOf(bytes, at).toString(16)} to ${nextOffsetOf(bytes, at) - 1}`, messages: isControl(bytes, at) ? 0 : recordCountOf(bytes, at) }
+      yield {
+        baseOffset: baseOffsetOf(bytes, at),
+        end: nextOffsetOf(bytes, at),
+        identity: `term ${leaderEpochOf(bytes, at)} crc ${crcOf(bytes, at).toString(16)} to ${
+          nextOffsetOf(bytes, at) - 1
+        }`,
+        messages: isControl(bytes, at) ? 0 : recordCountOf(bytes, at)
+      }
       at += size
     }
   }

@@ -43,7 +43,7 @@ export interface Case {
   /** In a long run its faults go on for so long. */
   readonly faultsMs?: number
   /** Does its faults, and undoes them or leaves that to the round. */
-  run (round: Round): Promise<void>
+  run(round: Round): Promise<void>
 }
 
 export interface RoundResult {
@@ -82,7 +82,13 @@ export class Round {
   readonly gapsMs: number[] = []
   faults = 0
 
-  private constructor (cluster: Cluster, load: Load, options: RoundOptions, slowDisks: readonly SlowDisk[], smallDisks: ReadonlyArray<SmallDisk | string>) {
+  private constructor (
+    cluster: Cluster,
+    load: Load,
+    options: RoundOptions,
+    slowDisks: readonly SlowDisk[],
+    smallDisks: ReadonlyArray<SmallDisk | string>
+  ) {
     this.cluster = cluster
     this.load = load
     this.options = options
@@ -98,9 +104,18 @@ export class Round {
     const below = (end: number): number => Math.floor(chance.next() * end)
     const folder = await mkdtemp(join(tmpdir(), 'ringmq-faults-'))
     const brokers = network.places.length
-    const flags = ['--threads', String(1 + below(2)), '--log-flush', case_.flush ?? (below(2) === 0 ? 'os' : 'always'), '--log-segment-bytes', below(2) === 0 ? '1GiB' : '2MiB']
+    const flags = [
+      '--threads',
+      String(1 + below(2)),
+      '--log-flush',
+      case_.flush ?? (below(2) === 0 ? 'os' : 'always'),
+      '--log-segment-bytes',
+      below(2) === 0 ? '1GiB' : '2MiB'
+    ]
     const dataDir = (i: number): string => join(folder, `broker-${i + 1}`)
-    const smallDisks = network.places.map((_, i) => case_.needs === 'small disk' ? SmallDisk.mount(dataDir(i), smallDiskBytes) : 'not asked for')
+    const smallDisks = network.places.map((_, i) =>
+      case_.needs === 'small disk' ? SmallDisk.mount(dataDir(i), smallDiskBytes) : 'not asked for'
+    )
     const refused = smallDisks.find(disk => typeof disk === 'string')
     const slowDisks = network.places.map((_, i) => new SlowDisk(join(folder, `slow-${i + 1}`), dataDir(i)))
     const libraries = below(2) === 0 || case_.libraries === true
@@ -108,14 +123,40 @@ export class Round {
     let cluster: Cluster | undefined
     let load: Load | undefined
     try {
-      if (case_.needs === 'small disk' && refused !== undefined) throw new Skipped(`no small disk can be mounted here: ${refused}`)
-      cluster = await Cluster.start({ network, folder, root, flags: [...flags, ...followerReads ? ['--enable-follower-read', 'true'] : []], each: i => ({ env: slowDisks[i]!.env, dataDir: join(dataDir(i), 'data') }) })
-      say(`${brokers} brokers, ${flags.join(' ')}, clients: raw${libraries ? ', kafkajs, platformatic' : ''}${groups ? ', a group' : ''}${followerReads ? ', reading from followers' : ''}`)
+      if (case_.needs === 'small disk' && refused !== undefined) {
+        throw new Skipped(`no small disk can be mounted here: ${refused}`)
+      }
+      cluster = await Cluster.start({
+        network,
+        folder,
+        root,
+        flags: [...flags, ...followerReads ? ['--enable-follower-read', 'true'] : []],
+        each: i => ({ env: slowDisks[i]!.env, dataDir: join(dataDir(i), 'data') })
+      })
+      say(
+        `${brokers} brokers, ${flags.join(' ')}, clients: raw${libraries ? ', kafkajs, platformatic' : ''}${
+          groups ? ', a group' : ''
+        }${followerReads ? ', reading from followers' : ''}`
+      )
       const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })
-      await client.createTopic(topic, partitions, Math.min(3, brokers), brokers > 1 ? { 'min.insync.replicas': '2' } : {})
+      await client.createTopic(
+        topic,
+        partitions,
+        Math.min(3, brokers),
+        brokers > 1 ? { 'min.insync.replicas': '2' } : {}
+      )
       await client.close()
       await cluster.isHealthy(topic, healthyMsMax)
-      load = new Load({ addresses: cluster.addresses, topic, partitions, seed, libraries, groups, followerReads, giveUpMs: case_.mustFail === true ? 6000 : 60_000 })
+      load = new Load({
+        addresses: cluster.addresses,
+        topic,
+        partitions,
+        seed,
+        libraries,
+        groups,
+        followerReads,
+        giveUpMs: case_.mustFail === true ? 6000 : 60_000
+      })
       const round = new Round(cluster, load, options, slowDisks, smallDisks)
       const memory = new MemoryWatch(() => cluster!.memory)
       try {
@@ -147,8 +188,14 @@ export class Round {
     if (case_.mustFail !== true) await load.goesOn(10, goesOnMsMax)
     const report = await load.finish(case_.mustFail)
     if (case_.mustFail === true) {
-      if (!['lost-write', 'unseen', 'undone', 'inconsistent-offsets'].some(kind => report.anomalies.counts.has(kind as AnomalyKind))) throw new Error('what was lost on purpose was not missed')
-      this.options.say(`found, as it must be: ${[...report.anomalies.counts].map(([kind, count]) => `${kind} ${count}`).join(', ')}`)
+      if (
+        !['lost-write', 'unseen', 'undone', 'inconsistent-offsets'].some(kind =>
+          report.anomalies.counts.has(kind as AnomalyKind)
+        )
+      ) throw new Error('what was lost on purpose was not missed')
+      this.options.say(
+        `found, as it must be: ${[...report.anomalies.counts].map(([kind, count]) => `${kind} ${count}`).join(', ')}`
+      )
       return this.#result(report, memory.stop())
     }
     if (!report.anomalies.isEmpty) throw new Error(`the history is not sound:\n${report.anomalies}`)
@@ -159,16 +206,37 @@ export class Round {
   #result (report: Report, memory: readonly MemoryOfBroker[]): RoundResult {
     const { records, acknowledged, unknownStored, notes } = report
     const { load } = this
-    return { operations: load.history.size, records, acknowledged, unknownStored, faults: this.faults, gapsMs: this.gapsMs, memory, errors: load.errors, userErrors: load.userErrors, staleEnds: notes.counts.get('stale-end') ?? 0 }
+    return {
+      operations: load.history.size,
+      records,
+      acknowledged,
+      unknownStored,
+      faults: this.faults,
+      gapsMs: this.gapsMs,
+      memory,
+      errors: load.errors,
+      userErrors: load.userErrors,
+      staleEnds: notes.counts.get('stale-end') ?? 0
+    }
   }
 
   /** A majority of three survives one of them. */
-  get survivesOne (): boolean { return this.cluster.nodes.length >= 3 }
+  get survivesOne (): boolean {
+    return this.cluster.nodes.length >= 3
+  }
 
-  below (end: number): number { return Math.floor(this.chance.next() * end) }
-  between (least: number, most: number): number { return least + this.below(most - least + 1) }
-  pick<T> (items: readonly T[]): T { return items[this.below(items.length)]! }
-  async pause (leastMs: number, mostMs: number): Promise<void> { await sleep(this.between(leastMs, mostMs)) }
+  below (end: number): number {
+    return Math.floor(this.chance.next() * end)
+  }
+  between (least: number, most: number): number {
+    return least + this.below(most - least + 1)
+  }
+  pick<T> (items: readonly T[]): T {
+    return items[this.below(items.length)]!
+  }
+  async pause (leastMs: number, mostMs: number): Promise<void> {
+    await sleep(this.between(leastMs, mostMs))
+  }
 
   /** A fault begins now. */
   begins (what: string): void {
@@ -179,7 +247,9 @@ export class Round {
   }
 
   /** Each partition must take batches although the fault lasts. */
-  async goesOn (batches = 3): Promise<void> { await this.load.goesOn(batches, goesOnMsMax) }
+  async goesOn (batches = 3): Promise<void> {
+    await this.load.goesOn(batches, goesOnMsMax)
+  }
 
   /** The index of the broker that leads some partition. @throws when there is none for 20 s */
   async someLeader (): Promise<number> {
@@ -202,7 +272,9 @@ export class Round {
   }
 
   /** Brokers besides one. */
-  others (index: number): number[] { return this.cluster.nodes.map(({ index }) => index).filter(other => other !== index) }
+  others (index: number): number[] {
+    return this.cluster.nodes.map(({ index }) => index).filter(other => other !== index)
+  }
 
   /** Everything runs again, every replica is in sync. */
   async recover (): Promise<void> {
@@ -219,7 +291,9 @@ export class Round {
     const gaps = this.load.producers.map(({ pulse }) => pulse.longestGap(this.#faultAt!, now))
     const gap = Math.round(Math.max(...gaps))
     this.gapsMs.push(gap)
-    const libraries = this.load.libraries.map(({ name, pulse }) => `, ${name} ${Math.round(pulse.longestGap(this.#faultAt!, now))}`)
+    const libraries = this.load.libraries.map(({ name, pulse }) =>
+      `, ${name} ${Math.round(pulse.longestGap(this.#faultAt!, now))}`
+    )
     this.options.say(`${this.#what}: longest time without an acknowledgement ${gap} ms${libraries.join('')}`)
     this.#faultAt = undefined
   }

@@ -31,11 +31,29 @@ if (isInside()) {
 }
 
 const network = await openNetwork(kind, options.brokers)
-const about = { namespaces: 'a network namespace for each broker, packets are dropped', proxy: 'proxies on the loopback hold bytes back', plain: 'the loopback, unbroken' }[kind]
+const about = {
+  namespaces: 'a network namespace for each broker, packets are dropped',
+  proxy: 'proxies on the loopback hold bytes back',
+  plain: 'the loopback, unbroken'
+}[kind]
 console.log(`seed=${options.seed} network=${kind}: ${about}`)
 const campaign = new Campaign(options, currentCommit())
-const chosen = Object.entries(cases).filter(([name]) => options.cases.length === 0 ? options.minutes > 0 || !longOnly.includes(name) : options.cases.some(wanted => isMeant(name, wanted)))
-const { passed, failed, skipped, seconds, operations, records, faults, gapsMs } = await campaign.run(chosen, network, line => console.log(line))
+const chosen = Object.entries(cases).filter(([name]) =>
+  options.cases.length === 0
+    ? options.minutes > 0 || !longOnly.includes(name)
+    : options.cases.some(wanted => isMeant(name, wanted))
+)
+const { passed, failed, skipped, seconds, operations, records, faults, gapsMs } = await campaign.run(
+  chosen,
+  network,
+  line => console.log(line)
+)
 await network.close()
-console.log(`${passed} passed, ${failed} failed, ${skipped} skipped; ${faults} faults in ${(seconds / 60).toFixed(1)} minutes, ${operations} operations, ${records} records, silences of ${gapsMs.length === 0 ? 0 : median(gapsMs)} ms in the middle and ${Math.max(0, ...gapsMs)} ms at most`)
+console.log(
+  `${passed} passed, ${failed} failed, ${skipped} skipped; ${faults} faults in ${
+    (seconds / 60).toFixed(1)
+  } minutes, ${operations} operations, ${records} records, silences of ${
+    gapsMs.length === 0 ? 0 : median(gapsMs)
+  } ms in the middle and ${Math.max(0, ...gapsMs)} ms at most`
+)
 process.exit(failed === 0 && passed > 0 ? 0 : 1)

@@ -20,7 +20,11 @@ const pauseMs = 50
 const signalApartMs = 600
 
 const folder = await temporaryFolder(t)
-const cluster = await Cluster.start({ network: await openNetwork('plain', 3), folder, flags: ['--threads', '2', '--log-flush', 'os'] })
+const cluster = await Cluster.start({
+  network: await openNetwork('plain', 3),
+  folder,
+  flags: ['--threads', '2', '--log-flush', 'os']
+})
 t.teardown(async () => await cluster.close())
 const admin = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })
 t.teardown(async () => await admin.close())

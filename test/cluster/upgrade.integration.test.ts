@@ -40,27 +40,47 @@ const cluster = await Cluster.start({
   network: await openNetwork('plain', 3),
   folder,
   flags: ['--threads', '1', '--log-flush', 'os', '--logging-level', 'debug'],
-  each: broker => isNext.has(broker)
-    ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${nextVersion}` } }
-    : release === undefined ? {} : { root: release.root }
+  each: broker =>
+    isNext.has(broker)
+      ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${nextVersion}` } }
+      : release === undefined
+      ? {}
+      : { root: release.root }
 })
 t.teardown(async () => await cluster.close())
 const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })
 t.teardown(async () => await client.close())
-const load = new Load({ addresses: cluster.addresses, topic, partitions, seed: 1, libraries: false, groups: false, followerReads: false, giveUpMs: 30_000 })
+const load = new Load({
+  addresses: cluster.addresses,
+  topic,
+  partitions,
+  seed: 1,
+  libraries: false,
+  groups: false,
+  followerReads: false,
+  giveUpMs: 30_000
+})
 t.teardown(async () => await load.close())
 
 /** What becomes of the wish to raise the level of the cluster, as whoever is asked says. */
 async function raise (level: number): Promise<string> {
-  return await client.ask(updateFeatures, 1, { features: [{ name: levelFeature, maxVersionLevel: level }] }, ({ errorCode, errorMessage }) =>
-    errorName(errorCode) === 'NOT_CONTROLLER' ? undefined : `${errorName(errorCode)} ${errorMessage ?? ''}`)
+  return await client.ask(
+    updateFeatures,
+    1,
+    { features: [{ name: levelFeature, maxVersionLevel: level }] },
+    ({ errorCode, errorMessage }) =>
+      errorName(errorCode) === 'NOT_CONTROLLER' ? undefined : `${errorName(errorCode)} ${errorMessage ?? ''}`
+  )
 }
 
 /** The finalized level, as each running broker tells its clients. */
 async function levels (): Promise<Array<number | undefined>> {
   return await Promise.all(cluster.running.map(async ({ address }) => {
     const asker = await RawClient.connect(address)
-    const { finalizedFeatures } = await asker.call(apiVersions, 3, { clientSoftwareName: 'raw', clientSoftwareVersion: '1' })
+    const { finalizedFeatures } = await asker.call(apiVersions, 3, {
+      clientSoftwareName: 'raw',
+      clientSoftwareVersion: '1'
+    })
     asker.close()
     return finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel
   }))
@@ -79,11 +99,18 @@ function spoken (index: number): number[] {
 
 /** Every partition is led by its preferred leader: those are spread over all brokers. @returns the leaders, by partition */
 async function spreadLeaders (): Promise<number[]> {
-  await client.ask(electLeaders, 2, { topics: null, timeoutMs: 5000 }, ({ errorCode }) => errorCode === 0 ? true : undefined)
+  await client.ask(
+    electLeaders,
+    2,
+    { topics: null, timeoutMs: 5000 },
+    ({ errorCode }) => errorCode === 0 ? true : undefined
+  )
   const leaders: number[] = []
   await cluster.eventually('each broker leads a partition', healthyMsMax, async () => {
     leaders.length = 0
-    for (let partition = 0; partition < partitions; partition++) leaders.push(await cluster.leaderOf(topic, partition) ?? -1)
+    for (let partition = 0; partition < partitions; partition++) {
+      leaders.push(await cluster.leaderOf(topic, partition) ?? -1)
+    }
     return new Set(leaders).size === partitions && !leaders.includes(-1)
   })
   return leaders
@@ -109,7 +136,10 @@ t.test('old brokers alone', async t => {
   await load.start()
   await load.goesOn(5, goesOnMsMax)
   t.same(await levels(), [oldLevel, oldLevel, oldLevel])
-  t.match(await raise(nextLevel), new RegExp(`^FEATURE_UPDATE_FAILED broker broker-[123] works up to level ${oldLevel}`))
+  t.match(
+    await raise(nextLevel),
+    new RegExp(`^FEATURE_UPDATE_FAILED broker broker-[123] works up to level ${oldLevel}`)
+  )
 })
 
 /** The controller last, so that it works with a broker that is newer than itself; then another one is, which works with older ones. */
@@ -117,7 +147,9 @@ const order: number[] = []
 
 t.test('one after the other is replaced; until the last one is, two versions work together', async t => {
   const controller = await cluster.controller()
-  order.push(...cluster.nodes.map(({ index }) => index).sort((a, b) => Number(a === controller) - Number(b === controller)))
+  order.push(
+    ...cluster.nodes.map(({ index }) => index).sort((a, b) => Number(a === controller) - Number(b === controller))
+  )
   for (const [done, index] of order.entries()) {
     const node = cluster.nodes[index]!
     const { exit } = await cluster.stop(index)
@@ -136,8 +168,19 @@ t.test('one after the other is replaced; until the last one is, two versions wor
     const old = order.slice(done + 1)
     await noteController()
     t.same(await levels(), [oldLevel, oldLevel, oldLevel])
-    t.match(await raise(nextLevel), new RegExp(`^FEATURE_UPDATE_FAILED broker (${old.map(i => cluster.nodes[i]!.name).join('|')}) works up to level ${oldLevel}`))
-    t.same(spoken(index).filter(version => version === oldProtocol).length, old.length * 2, 'to an older one it speaks as that one does')
+    t.match(
+      await raise(nextLevel),
+      new RegExp(
+        `^FEATURE_UPDATE_FAILED broker (${
+          old.map(i => cluster.nodes[i]!.name).join('|')
+        }) works up to level ${oldLevel}`
+      )
+    )
+    t.same(
+      spoken(index).filter(version => version === oldProtocol).length,
+      old.length * 2,
+      'to an older one it speaks as that one does'
+    )
     for (const i of old) t.same(new Set(spoken(i)), new Set([oldProtocol]))
     await client.createTopic(`${topic}-${done}`, partitions, 3)
     await cluster.isHealthy(`${topic}-${done}`, healthyMsMax)
@@ -153,11 +196,21 @@ t.test('one after the other is replaced; until the last one is, two versions wor
 })
 
 t.test('the last one brings the next level, for good', async t => {
-  await cluster.eventually('all brokers say that the level is final', healthyMsMax, async () => (await levels()).every(level => level === nextLevel))
+  await cluster.eventually(
+    'all brokers say that the level is final',
+    healthyMsMax,
+    async () => (await levels()).every(level => level === nextLevel)
+  )
   t.match(await raise(nextLevel), /^NONE/)
   t.match(await raise(oldLevel), /^INVALID_UPDATE_VERSION .* never lowered/)
   t.match(await raise(nextLevel + 1), /^FEATURE_UPDATE_FAILED/)
-  for (const { index } of cluster.nodes) t.same(spoken(index), [nextProtocol, nextProtocol, nextProtocol, nextProtocol], 'all speak the next version with each other')
+  for (const { index } of cluster.nodes) {
+    t.same(
+      spoken(index),
+      [nextProtocol, nextProtocol, nextProtocol, nextProtocol],
+      'all speak the next version with each other'
+    )
+  }
 })
 
 t.test('an old broker does not come back, and the others go on', async t => {
@@ -165,8 +218,12 @@ t.test('an old broker does not come back, and the others go on', async t => {
   const node = cluster.nodes[index]!
   await cluster.stop(index)
   isNext.delete(index)
-  await t.rejects(cluster.start(index),
-    new RegExp(`cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, for good: start a program of a newer version on this data_dir`))
+  await t.rejects(
+    cluster.start(index),
+    new RegExp(
+      `cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, for good: start a program of a newer version on this data_dir`
+    )
+  )
   const { exited } = node.process!
   await cluster.kill(index)
   t.equal((await exited).code, 1)

@@ -98,25 +98,35 @@ async function breakOne (broker: BrokerProcess, fault: Fault): Promise<string> {
   await eventually(() => broker.errors.includes('"level":"error"'), 'the fault is noticed')
   const meanwhile = progress()
   const noticed = performance.now()
-  await eventually(() => progress().every((count, i) => count > meanwhile[i]! + 20), 'all partitions are written to again')
+  await eventually(
+    () => progress().every((count, i) => count > meanwhile[i]! + 20),
+    'all partitions are written to again'
+  )
   const backMs = performance.now() - noticed
   for (const writer of writers) await writer.stop()
   poison.close()
   // A partition may move to be near its clients: that costs some refusals. What throws is noticed at once.
-  const undisturbed = writers.filter(({ connectionsLost }, i) => connectionsLost === 0 && (fault === 'throw' || meanwhile[i]! > before[i]! + 20)).length
+  const undisturbed =
+    writers.filter(({ connectionsLost }, i) =>
+      connectionsLost === 0 && (fault === 'throw' || meanwhile[i]! > before[i]! + 20)
+    ).length
   const reader = await RawClient.connect(broker.address)
   await whenLed(reader, topic)
   for (const { partition, acknowledged } of writers) {
     const stored = new Set((await readAll(reader, topic, partition)).map(record => record.value))
     const lost = acknowledged.filter(value => !stored.has(value))
-    if (lost.length > 0) throw new Error(`partition ${partition} lost ${lost.length} records, the first of them ${lost[0]}`)
+    if (lost.length > 0) {
+      throw new Error(`partition ${partition} lost ${lost.length} records, the first of them ${lost[0]}`)
+    }
     if (stored.has(faultWords[fault])) throw new Error('what broke it was stored')
   }
   reader.close()
   if (undisturbed === 0) throw new Error('nobody went on undisturbed')
   const exit = await broker.signal('SIGTERM')
   if (exit.code !== 0) throw new Error(`the broker ended with ${exit.code ?? exit.signal}`)
-  return `${undisturbed} of ${writers.length} writers undisturbed, all back ${Math.round(backMs)} ms after it was noticed, ${progress().reduce((a, b) => a + b)} records acknowledged`
+  return `${undisturbed} of ${writers.length} writers undisturbed, all back ${
+    Math.round(backMs)
+  } ms after it was noticed, ${progress().reduce((a, b) => a + b)} records acknowledged`
 }
 
 async function eventually (holds: () => boolean, what: string): Promise<void> {

@@ -8,7 +8,10 @@ import { startCommand } from '../../bench/start-command.ts'
 const readyMsMax = 120_000
 const outputBytesMax = 1 << 20
 
-export interface Exit { readonly code: number | null, readonly signal: NodeJS.Signals | null }
+export interface Exit {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+}
 
 export interface ProcessOptions {
   readonly dataDir: string
@@ -26,7 +29,9 @@ export interface ProcessOptions {
 
 /** Processes that this one must not leave behind. */
 const living = new Set<ChildProcess>()
-process.once('exit', () => { for (const child of living) child.kill('SIGKILL') })
+process.once('exit', () => {
+  for (const child of living) child.kill('SIGKILL')
+})
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
 export class BrokerProcess {
@@ -42,7 +47,9 @@ export class BrokerProcess {
   private constructor (child: ChildProcess) {
     this.#child = child
     living.add(child)
-    child.stdout!.setEncoding('utf8').on('data', (text: string) => { this.#stdout = (this.#stdout + text).slice(-outputBytesMax) })
+    child.stdout!.setEncoding('utf8').on('data', (text: string) => {
+      this.#stdout = (this.#stdout + text).slice(-outputBytesMax)
+    })
     child.stderr!.setEncoding('utf8').on('data', (text: string) => {
       this.#stderr = (this.#stderr + text).slice(-outputBytesMax)
       this.#lines += text.split('\n').length - 1
@@ -55,11 +62,21 @@ export class BrokerProcess {
   }
 
   /** Begins to start one; see {@link ready}. */
-  static spawn ({ dataDir, port = 0, flags = [], nodeFlags = [], env = {}, wrapper = [], root }: ProcessOptions): BrokerProcess {
+  static spawn (
+    { dataDir, port = 0, flags = [], nodeFlags = [], env = {}, wrapper = [], root }: ProcessOptions
+  ): BrokerProcess {
     const [command, ...words] = [
-      ...wrapper, ...startCommand(root, nodeFlags), '--bind-port', String(port), '--data-dir', dataDir, ...flags
+      ...wrapper,
+      ...startCommand(root, nodeFlags),
+      '--bind-port',
+      String(port),
+      '--data-dir',
+      dataDir,
+      ...flags
     ]
-    return new BrokerProcess(spawn(command!, words, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...env } }))
+    return new BrokerProcess(
+      spawn(command!, words, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...env } })
+    )
   }
 
   static async start (options: ProcessOptions): Promise<BrokerProcess> {
@@ -82,14 +99,22 @@ export class BrokerProcess {
     }
   }
 
-  get pid (): number { return this.#child.pid! }
+  get pid (): number {
+    return this.#child.pid!
+  }
 
-  get output (): string { return this.#stdout + this.#stderr }
+  get output (): string {
+    return this.#stdout + this.#stderr
+  }
 
-  get errors (): string { return this.#stderr }
+  get errors (): string {
+    return this.#stderr
+  }
 
   /** Lines written to stderr so far. */
-  get logLines (): number { return this.#lines }
+  get logLines (): number {
+    return this.#lines
+  }
 
   /** Sends a signal. @returns how it ended: only those signals are followed by an end that end it */
   async signal (signal: NodeJS.Signals): Promise<Exit> {
@@ -102,7 +127,9 @@ export class BrokerProcess {
     if (!this.#ended) await this.signal('SIGKILL')
   }
 
-  get openFiles (): number { return readdirSync(`/proc/${this.pid}/fd`).length }
+  get openFiles (): number {
+    return readdirSync(`/proc/${this.pid}/fd`).length
+  }
 
   get rssBytes (): number {
     return 1024 * Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${this.pid}/status`, 'latin1'))![1])

@@ -25,19 +25,25 @@ export class Bystander {
     await createTopic(producer, topic, partition + 1).catch(() => {}) // it may be there
     await whenLed(producer, topic)
     const bystander = new Bystander(topic, partition, producer, consumer)
-    bystander.#done = bystander.#run().catch((error: Error) => { bystander.#failed ??= error })
+    bystander.#done = bystander.#run().catch((error: Error) => {
+      bystander.#failed ??= error
+    })
     return bystander
   }
 
   /** Records that went in and came out again. */
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
 
   /** Resolves when `more` records have gone through from now on. @throws what went wrong meanwhile, or when nothing moves for a minute */
   async goesOn (more = 20): Promise<void> {
     const goal = this.#count + more
     for (let tries = 0; this.#count < goal; tries++) {
       if (this.#failed !== undefined) throw this.#failed
-      if (tries === 6000) throw new Error(`a client that did nothing wrong got ${this.#count} of ${goal} records through in a minute`)
+      if (tries === 6000) {
+        throw new Error(`a client that did nothing wrong got ${this.#count} of ${goal} records through in a minute`)
+      }
       await new Promise(resolve => setTimeout(resolve, 10))
     }
   }
@@ -58,7 +64,9 @@ export class Bystander {
       const value = `${this.#count}:`.padEnd(10 + this.#count % 500, '.')
       const { errorCode, baseOffset } = await append(this.#producer, topic, partition, batchOf([value]))
       if (errorCode !== 0) throw new Error(`produce: error ${errorCode}`)
-      const fetched = partitionsOf(await fetchFrom(this.#consumer, [{ topic, partition, offset: baseOffset }], { maxWaitMs: 10_000 })).get(`${topic}/${partition}`)!
+      const fetched = partitionsOf(
+        await fetchFrom(this.#consumer, [{ topic, partition, offset: baseOffset }], { maxWaitMs: 10_000 })
+      ).get(`${topic}/${partition}`)!
       const read = recordsIn(fetched.records)
       if (fetched.errorCode !== 0 || read.length !== 1 || read[0]!.value !== value || read[0]!.offset !== baseOffset) {
         throw new Error(`record ${this.#count} came back as ${fetched.errorCode} ${JSON.stringify(read).slice(0, 200)}`)

@@ -20,7 +20,11 @@ t.test('sound histories', async t => {
   t.equal(history().acknowledged, 4)
   t.same(history().problems(stored('a:0', 'a:1', 'b:0', 'a:2'), false), [])
   t.same(history().problems(stored('a:0', 'a:1', 'b:0', 'a:2', 'a:3'), true), [])
-  t.same(history().problems(stored('a:0:filling', 'a:1', 'b:0', 'a:2', 'b:1', 'a:3'), true), [], 'what was not acknowledged may be there')
+  t.same(
+    history().problems(stored('a:0:filling', 'a:1', 'b:0', 'a:2', 'b:1', 'a:3'), true),
+    [],
+    'what was not acknowledged may be there'
+  )
   t.same(new History().problems([], true), [])
 })
 
@@ -41,7 +45,17 @@ t.test('broken histories', async t => {
     const problems = history().problems(stored(...values), finished)
     t.ok(problems.some(problem => problem.startsWith(what)), `${what}: ${problems.join('; ')}`)
   }
-  const gap = [{ offset: 0, value: 'a:0' }, { offset: 1, value: 'a:1' }, { offset: 2, value: 'b:0' }, { offset: 3, value: 'a:2' }, { offset: 5, value: 'a:3' }]
+  const gap = [
+    { offset: 0, value: 'a:0' },
+    { offset: 1, value: 'a:1' },
+    { offset: 2, value: 'b:0' },
+    { offset: 3, value: 'a:2' },
+    { offset: 5, value: 'a:3' }
+  ]
   t.match(history().problems(gap, true), [/^gap/])
-  t.equal(history().problems(stored(...Array.from({ length: 100 }, () => 'nobody:1')), false).length, 20, 'no endless list')
+  t.equal(
+    history().problems(stored(...Array.from({ length: 100 }, () => 'nobody:1')), false).length,
+    20,
+    'no endless list'
+  )
 })

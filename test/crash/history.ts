@@ -4,13 +4,16 @@
  * A record is known by its producer and its number in that producer's order; its value is `PRODUCER:NUMBER` and filling.
  */
 
-export interface Stored { readonly offset: number, readonly value: string }
+export interface Stored {
+  readonly offset: number
+  readonly value: string
+}
 
 export type Promised =
   /** Every record sent is stored exactly once: an idempotent producer that sent again until it was answered. */
-  | 'exactly-once'
+  'exactly-once' |
   /** Every acknowledged record is stored, and no record twice: a producer that never sends again. */
-  | 'at-most-once'
+  'at-most-once'
 
 interface Producer {
   readonly promised: Promised
@@ -68,7 +71,9 @@ export class History {
       const key = `${name}:${number}`
       const before = offsets.get(key)
       if (before !== undefined) problems.push(`doubled: ${key} stands at offsets ${before} and ${offset}`)
-      else if (number < (last.get(name) ?? -1)) problems.push(`reordered: ${key} at offset ${offset} comes after ${name}:${last.get(name)}`)
+      else if (number < (last.get(name) ?? -1)) {
+        problems.push(`reordered: ${key} at offset ${offset} comes after ${name}:${last.get(name)}`)
+      }
       offsets.set(key, offset)
       last.set(name, Math.max(number, last.get(name) ?? -1))
     }
@@ -76,7 +81,9 @@ export class History {
       for (const [number, offset] of acknowledged) {
         const found = offsets.get(`${name}:${number}`)
         if (found === undefined) problems.push(`lost: ${name}:${number} was acknowledged at offset ${offset}`)
-        else if (found !== offset) problems.push(`moved: ${name}:${number} was acknowledged at offset ${offset} and stands at ${found}`)
+        else if (found !== offset) {
+          problems.push(`moved: ${name}:${number} was acknowledged at offset ${offset} and stands at ${found}`)
+        }
         if (problems.length >= problemsMax) return problems
       }
       if (!finished || promised !== 'exactly-once') continue

@@ -37,7 +37,10 @@ const target = 'target'
 export async function beHostile (options: HostileOptions): Promise<void> {
   const { frames, connections, seed, say } = options
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-hostile-'))
-  const broker = await BrokerProcess.start({ dataDir, flags: ['--threads', '2', '--log-flush', 'os', '--auto-create-topics', 'false', '--logging-level', 'warn'] })
+  const broker = await BrokerProcess.start({
+    dataDir,
+    flags: ['--threads', '2', '--log-flush', 'os', '--auto-create-topics', 'false', '--logging-level', 'warn']
+  })
   try {
     const client = await RawClient.connect(broker.address)
     await createTopic(client, target, 1, { 'max.message.bytes': '2000000' })
@@ -57,7 +60,12 @@ export async function beHostile (options: HostileOptions): Promise<void> {
     const exit = await broker.signal('SIGTERM')
     if (exit.code !== 0) throw new Error(`the broker ended with ${exit.code ?? exit.signal}`)
   } catch (error) {
-    throw new Error(`${(error as Error).message}\n${broker.errors.slice(-2000)}\nseed=${seed}; again: npm run test:crash -- --only hostile --frames ${frames} --connections ${connections} --seed ${seed}`, { cause: error })
+    throw new Error(
+      `${(error as Error).message}\n${
+        broker.errors.slice(-2000)
+      }\nseed=${seed}; again: npm run test:crash -- --only hostile --frames ${frames} --connections ${connections} --seed ${seed}`,
+      { cause: error }
+    )
   } finally {
     await broker.kill()
     await rm(dataDir, { recursive: true, force: true })
@@ -73,7 +81,9 @@ function noneDied (broker: BrokerProcess): void {
 /** The first who asks for a coordinator has its topic made, whose files stay open. */
 async function makeInternalTopics ({ address }: BrokerProcess): Promise<void> {
   const client = await RawClient.connect(address)
-  for (const keyType of [0, 1]) await eventually(async () => (await client.call(findCoordinator, 3, { key: 'k', keyType })).errorCode === 0)
+  for (const keyType of [0, 1]) {
+    await eventually(async () => (await client.call(findCoordinator, 3, { key: 'k', keyType })).errorCode === 0)
+  }
   client.close()
 }
 
@@ -109,20 +119,30 @@ async function malformed (broker: BrokerProcess, frames: number, seed: number): 
   const rss = await settles('resident bytes', () => broker.rssBytes, before.rss * 1.2 + rssMarginBytes)
   const lines = broker.logLines - logLines
   if (lines > connections) throw new Error(`${lines} log lines for ${connections} connections`)
-  return `${sent} frames on ${connections} connections, ${answered} of them answered, ${lines} log lines, RSS ${inMiB(before.rss)} -> ${inMiB(rss)} MiB; ${[...counts].map(([kind, count]) => `${count} ${kind}`).join(', ')}`
+  return `${sent} frames on ${connections} connections, ${answered} of them answered, ${lines} log lines, RSS ${
+    inMiB(before.rss)
+  } -> ${inMiB(rss)} MiB; ${[...counts].map(([kind, count]) => `${count} ${kind}`).join(', ')}`
 }
 
 /** Sends bytes, then its end. @returns how many bytes came back before the broker closed. @throws when it does not */
 async function closedAfter (address: string, bytes: Buffer): Promise<number> {
   const socket = open(address)
   let received = 0
-  socket.on('data', chunk => { received += chunk.length })
+  socket.on('data', chunk => {
+    received += chunk.length
+  })
   const closed = once(socket, 'close')
   socket.end(bytes)
   const timer = setTimeout(() => socket.destroy(new Error('late')), closeMsMax)
   await closed
   clearTimeout(timer)
-  if (socket.errored?.message === 'late') throw new Error(`the broker kept a connection for ${closeMsMax} ms that had sent its end behind ${bytes.toString('hex').slice(0, 4000)}`)
+  if (socket.errored?.message === 'late') {
+    throw new Error(
+      `the broker kept a connection for ${closeMsMax} ms that had sent its end behind ${
+        bytes.toString('hex').slice(0, 4000)
+      }`
+    )
+  }
   return received
 }
 
@@ -175,7 +195,11 @@ async function deaf (broker: BrokerProcess): Promise<string> {
   for (const client of clients) {
     client.socket.pause()
     for (let i = 0; i < 200; i++) {
-      client.send(fetch, 12, { maxWaitMs: 0, minBytes: 1, topics: [{ name: target, partitions: [{ index: 0, fetchOffset: baseOffset - 8, partitionMaxBytes: 8 << 20 }] }] })
+      client.send(fetch, 12, {
+        maxWaitMs: 0,
+        minBytes: 1,
+        topics: [{ name: target, partitions: [{ index: 0, fetchOffset: baseOffset - 8, partitionMaxBytes: 8 << 20 }] }]
+      })
     }
   }
   // What each may hold: answers up to a bound, and then its requests are not read any more.

@@ -39,23 +39,42 @@ export async function killAgainAndAgain ({ kills, seed, say }: KillOptions): Pro
     const share = Math.ceil(left / (campaigns.length - i))
     left -= share
     if (share === 0) continue
-    const name = `${share} kills, flush ${campaign.flush}, ${campaign.partitions} partitions, ${campaign.threads} threads`
+    const name =
+      `${share} kills, flush ${campaign.flush}, ${campaign.partitions} partitions, ${campaign.threads} threads`
     try {
       say(`${name}: ${await runCampaign(campaign, share, seed + i)}`)
     } catch (error) {
-      throw new Error(`${name}: ${(error as Error).message}\nseed=${seed}; again: npm run test:crash -- --only kills --kills ${kills} --seed ${seed}`, { cause: error })
+      throw new Error(
+        `${name}: ${
+          (error as Error).message
+        }\nseed=${seed}; again: npm run test:crash -- --only kills --kills ${kills} --seed ${seed}`,
+        { cause: error }
+      )
     }
   }
 }
 
-async function runCampaign ({ flush, partitions, threads }: typeof campaigns[number], kills: number, seed: number): Promise<string> {
+async function runCampaign (
+  { flush, partitions, threads }: typeof campaigns[number],
+  kills: number,
+  seed: number
+): Promise<string> {
   const chance = seededChance(seed)
   const below = (end: number): number => Math.floor(chance.next() * end)
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-kills-'))
   const options = {
     dataDir,
     // Small segments, so that kills also meet a change of segment.
-    flags: ['--log-flush', flush, '--threads', String(threads), '--log-segment-bytes', String(below(2) === 0 ? '1GiB' : '300KiB'), '--logging-level', 'warn']
+    flags: [
+      '--log-flush',
+      flush,
+      '--threads',
+      String(threads),
+      '--log-segment-bytes',
+      String(below(2) === 0 ? '1GiB' : '300KiB'),
+      '--logging-level',
+      'warn'
+    ]
   }
   const histories = Array.from({ length: partitions }, () => new History())
   const progress = new Progress()
@@ -99,7 +118,9 @@ async function runCampaign ({ flush, partitions, threads }: typeof campaigns[num
     await progress.reached(0)
     const records = await checkAll(broker, histories, true)
     const exit = await broker.signal('SIGTERM')
-    if (exit.code !== 0) throw new Error(`the last broker ended with ${exit.code ?? exit.signal}: ${broker.output.slice(-2000)}`)
+    if (exit.code !== 0) {
+      throw new Error(`the last broker ended with ${exit.code ?? exit.signal}: ${broker.output.slice(-2000)}`)
+    }
     return `${records} records, ${progress.count} batches acknowledged, ${killedWhileStarting} of the kills while it started`
   } finally {
     await broker.kill()
@@ -107,12 +128,21 @@ async function runCampaign ({ flush, partitions, threads }: typeof campaigns[num
   }
 }
 
-async function checkProducerId (broker: BrokerProcess, producers: readonly LoadProducer[], given: Set<number>): Promise<void> {
+async function checkProducerId (
+  broker: BrokerProcess,
+  producers: readonly LoadProducer[],
+  given: Set<number>
+): Promise<void> {
   const client = await RawClient.connect(broker.address)
-  for (let tries = 0; ; tries++) {
-    const { errorCode, producerId } = await client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 1000 })
+  for (let tries = 0;; tries++) {
+    const { errorCode, producerId } = await client.call(initProducerId, 4, {
+      transactionalId: null,
+      transactionTimeoutMs: 1000
+    })
     if (errorCode === 0) {
-      if (given.has(producerId) || producers.some(producer => producer.producerId === producerId)) throw new Error(`producer id ${producerId} was given twice`)
+      if (given.has(producerId) || producers.some(producer => producer.producerId === producerId)) {
+        throw new Error(`producer id ${producerId} was given twice`)
+      }
       given.add(producerId)
       break
     }
@@ -132,7 +162,11 @@ async function checkAll (broker: BrokerProcess, histories: readonly History[], f
       const stored = await readAll(client, topic, partition)
       count += stored.length
       const problems = history.problems(stored, finished)
-      if (problems.length > 0) throw new Error(`partition ${partition}, ${stored.length} records:\n${problems.join('\n')}\n${broker.errors.slice(-2000)}`)
+      if (problems.length > 0) {
+        throw new Error(
+          `partition ${partition}, ${stored.length} records:\n${problems.join('\n')}\n${broker.errors.slice(-2000)}`
+        )
+      }
     }
   } finally {
     client.close()

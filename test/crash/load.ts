@@ -12,8 +12,12 @@ const resendMs = 20
 
 /** Errors after which the same batch is to be sent again; anything else in these loads is a fault of the broker. */
 const retriable: ReadonlySet<number> = new Set([
-  ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.KAFKA_STORAGE_ERROR
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.KAFKA_STORAGE_ERROR
 ])
 
 interface Batch {
@@ -29,7 +33,9 @@ export class Progress {
   /** Faults that no producer may meet. */
   readonly faults: string[] = []
 
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
 
   add (): void {
     this.#count++
@@ -47,7 +53,17 @@ export class Progress {
       await Promise.race([
         new Promise<void>(resolve => this.#waiters.push({ goal, resolve })),
         new Promise<never>((_resolve, reject) => {
-          timer = setTimeout(() => reject(new Error(`${this.#count} and not ${goal} batches were acknowledged within ${withinMs} ms ${this.faults.join('; ')}`)), withinMs)
+          timer = setTimeout(
+            () =>
+              reject(
+                new Error(
+                  `${this.#count} and not ${goal} batches were acknowledged within ${withinMs} ms ${
+                    this.faults.join('; ')
+                  }`
+                )
+              ),
+            withinMs
+          )
         })
       ]).finally(() => clearTimeout(timer))
     }
@@ -71,7 +87,17 @@ export class LoadProducer {
   #stopping = false
   #done: Promise<void> = Promise.resolve()
 
-  constructor (options: { name: string, topic: string, partition: number, history: History, progress: Progress, chance: Chance, idempotent: boolean }) {
+  constructor (
+    options: {
+      name: string
+      topic: string
+      partition: number
+      history: History
+      progress: Progress
+      chance: Chance
+      idempotent: boolean
+    }
+  ) {
     this.name = options.name
     this.#topic = options.topic
     this.#partition = options.partition
@@ -81,7 +107,9 @@ export class LoadProducer {
     this.#idempotent = options.idempotent
   }
 
-  get producerId (): number { return this.#producerId }
+  get producerId (): number {
+    return this.#producerId
+  }
 
   /** Connects and produces until {@link stop} or until the connection ends. */
   async start (address: string): Promise<void> {
@@ -113,7 +141,9 @@ export class LoadProducer {
     if (!this.#idempotent) this.#unanswered = []
     try {
       while (!this.#stopping || this.#unanswered.length > 0) {
-        while (this.#unanswered.length < (this.#idempotent ? inFlightMax : 2) && !this.#stopping) this.#unanswered.push(this.#next())
+        while (this.#unanswered.length < (this.#idempotent ? inFlightMax : 2) && !this.#stopping) {
+          this.#unanswered.push(this.#next())
+        }
         const round = this.#unanswered.slice()
         const answers = await Promise.all(round.map(async batch => {
           const answer = await append(client, this.#topic, this.#partition, batch.bytes)
@@ -153,7 +183,10 @@ export class LoadProducer {
     // Mostly small, sometimes large enough for several writes and segments.
     const filling = '.'.repeat(below(12) === 0 ? below(20_000) : below(200))
     const values = Array.from({ length: count }, (_, i) => `${this.name}:${first + i}:${filling}`)
-    const bytes = batchOf(values, this.#idempotent ? { producerId: this.#producerId, producerEpoch: 0, baseSequence: first } : {})
+    const bytes = batchOf(
+      values,
+      this.#idempotent ? { producerId: this.#producerId, producerEpoch: 0, baseSequence: first } : {}
+    )
     return { bytes, first, count }
   }
 }

@@ -8,11 +8,39 @@ import { batchOf } from '../broker/requests.ts'
 import { sampleOf, versionsOf } from '../protocol/values.ts'
 
 /** What a length, a count, a varint or a number may pretend. */
-const lies = ['00', 'ff', '7fffffff', '80000000', 'ffffffff', 'fffffffe', '7fff', '8000', 'ffff', 'ffffffff0f', 'ffffffffff', 'feffffff07', '7fffffffffffffff', '8000000000000000', '00000000']
+const lies = [
+  '00',
+  'ff',
+  '7fffffff',
+  '80000000',
+  'ffffffff',
+  'fffffffe',
+  '7fff',
+  '8000',
+  'ffff',
+  'ffffffff0f',
+  'ffffffffff',
+  'feffffff07',
+  '7fffffffffffffff',
+  '8000000000000000',
+  '00000000'
+]
   .map(hex => Buffer.from(hex, 'hex'))
 
 export type Kind = 'mutated' | 'lying' | 'cut' | 'oversized' | 'unknown' | 'random' | 'batch'
-const kinds: readonly Kind[] = ['mutated', 'mutated', 'mutated', 'lying', 'lying', 'cut', 'oversized', 'unknown', 'random', 'batch', 'batch']
+const kinds: readonly Kind[] = [
+  'mutated',
+  'mutated',
+  'mutated',
+  'lying',
+  'lying',
+  'cut',
+  'oversized',
+  'unknown',
+  'random',
+  'batch',
+  'batch'
+]
 
 export class MalformedFrames {
   readonly #chance: Chance
@@ -23,8 +51,13 @@ export class MalformedFrames {
   constructor (chance: Chance, topic: string) {
     this.#chance = chance
     this.#topic = topic
-    this.#frames = Object.values<AnyApi>(apis).flatMap(api => versionsOf(api).flatMap(version =>
-      (['full', 'sparse'] as const).map(kind => requestFrame(api, version, sampleOf(api.request, version, kind) as never, 7))))
+    this.#frames = Object.values<AnyApi>(apis).flatMap(api =>
+      versionsOf(api).flatMap(version =>
+        (['full', 'sparse'] as const).map(kind =>
+          requestFrame(api, version, sampleOf(api.request, version, kind) as never, 7)
+        )
+      )
+    )
   }
 
   next (): { readonly kind: Kind, readonly bytes: Buffer } {
@@ -34,8 +67,10 @@ export class MalformedFrames {
 
   #make (kind: Kind): Buffer {
     switch (kind) {
-      case 'mutated': return this.#mutated(this.#pick(this.#frames))
-      case 'lying': return this.#lying(this.#pick(this.#frames))
+      case 'mutated':
+        return this.#mutated(this.#pick(this.#frames))
+      case 'lying':
+        return this.#lying(this.#pick(this.#frames))
       case 'cut': {
         const frame = this.#pick(this.#frames)
         return frame.subarray(0, 1 + this.#below(frame.length - 1))
@@ -57,7 +92,8 @@ export class MalformedFrames {
         if (bytes.length > 4 && this.#below(2) === 0) bytes.writeInt32BE(bytes.length - 4, 0)
         return bytes
       }
-      case 'batch': return this.#batch()
+      case 'batch':
+        return this.#batch()
     }
   }
 
@@ -67,10 +103,21 @@ export class MalformedFrames {
     for (let count = 1 + this.#below(4); count > 0; count--) {
       const at = 4 + this.#below(frame.length - 4)
       switch (this.#below(4)) {
-        case 0: frame[at] = this.#below(256); break
-        case 1: frame[at]! ^= 1 << this.#below(8); break
-        case 2: frame = Buffer.concat([frame.subarray(0, at), Buffer.alloc(this.#below(9), this.#below(256)), frame.subarray(at)]); break
-        case 3: if (frame.length > 16) frame = Buffer.concat([frame.subarray(0, at), frame.subarray(at + 1)])
+        case 0:
+          frame[at] = this.#below(256)
+          break
+        case 1:
+          frame[at]! ^= 1 << this.#below(8)
+          break
+        case 2:
+          frame = Buffer.concat([
+            frame.subarray(0, at),
+            Buffer.alloc(this.#below(9), this.#below(256)),
+            frame.subarray(at)
+          ])
+          break
+        case 3:
+          if (frame.length > 16) frame = Buffer.concat([frame.subarray(0, at), frame.subarray(at + 1)])
       }
     }
     frame.writeInt32BE(frame.length - 4, 0)
@@ -90,15 +137,26 @@ export class MalformedFrames {
     let batch = Buffer.from(sound)
     for (let count = 1 + this.#below(2); count > 0; count--) {
       switch (this.#below(4)) {
-        case 0: batch[this.#below(Math.min(61, batch.length))] = this.#below(256); break
-        case 1: this.#pick(lies).copy(batch, this.#below(batch.length)); break
-        case 2: batch = batch.subarray(0, this.#below(batch.length)); break
-        case 3: batch = Buffer.concat([batch, batch.subarray(0, this.#below(batch.length))])
+        case 0:
+          batch[this.#below(Math.min(61, batch.length))] = this.#below(256)
+          break
+        case 1:
+          this.#pick(lies).copy(batch, this.#below(batch.length))
+          break
+        case 2:
+          batch = batch.subarray(0, this.#below(batch.length))
+          break
+        case 3:
+          batch = Buffer.concat([batch, batch.subarray(0, this.#below(batch.length))])
       }
       if (batch.length === 0) break
     }
     const acks = this.#pick([-1, -1, 1, 0, 7])
-    return requestFrame(produce, 3 + this.#below(10), { acks, timeoutMs: 1000, topics: [{ name: this.#topic, partitions: [{ index: this.#pick([0, 0, 0, 1, -1, 99]), records: batch }] }] }, 7)
+    return requestFrame(produce, 3 + this.#below(10), {
+      acks,
+      timeoutMs: 1000,
+      topics: [{ name: this.#topic, partitions: [{ index: this.#pick([0, 0, 0, 1, -1, 99]), records: batch }] }]
+    }, 7)
   }
 
   #below (end: number): number {

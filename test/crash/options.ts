@@ -27,5 +27,11 @@ export function crashOptions (args: readonly string[]): CrashOptions {
     if (!Number.isInteger(value) || value < 0) throw new Error(`--${name} ${values[name]}: a whole number is expected`)
     return value
   }
-  return { kills: number('kills'), connections: number('connections'), frames: number('frames'), seed: number('seed'), only: values.only.split(',').filter(Boolean) }
+  return {
+    kills: number('kills'),
+    connections: number('connections'),
+    frames: number('frames'),
+    seed: number('seed'),
+    only: values.only.split(',').filter(Boolean)
+  }
 }

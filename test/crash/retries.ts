@@ -20,7 +20,18 @@ const messagesForKill = 333
 /** Of the messages that do not always fail. */
 const aliveShare = 2 / 3
 const names = ['billing-1', 'billing-2']
-const flags = ['--jobs-port', '0', '--threads', '1', '--num-partitions', '4', '--log-flush', 'os', '--logging-level', 'error']
+const flags = [
+  '--jobs-port',
+  '0',
+  '--threads',
+  '1',
+  '--num-partitions',
+  '4',
+  '--log-flush',
+  'os',
+  '--logging-level',
+  'error'
+]
 
 /** Consumers are killed as often as said, and the broker half as often. @throws with the seed and what is wrong */
 export async function killWhileMessagesFail ({ kills, seed, say }: KillOptions): Promise<void> {
@@ -36,10 +47,13 @@ export async function killWhileMessagesFail ({ kills, seed, say }: KillOptions):
   const done = new Set<number>()
   let begun = 0
   const start = (name: string): void => {
-    members.set(name, new MemberProcess(address, name, line => {
-      if (line.startsWith('done')) done.add(Number(line.slice('done '.length)))
-      else begun++
-    }))
+    members.set(
+      name,
+      new MemberProcess(address, name, line => {
+        if (line.startsWith('done')) done.add(Number(line.slice('done '.length)))
+        else begun++
+      })
+    )
   }
   try {
     names.forEach(start)
@@ -62,13 +76,19 @@ export async function killWhileMessagesFail ({ kills, seed, say }: KillOptions):
     const alive = values.filter(value => !isDead(value))
     const failures = values.flatMap(failuresOf)
     // If it does not come to that, the differences tell what is missing.
-    await until(async () => done.size >= alive.length && (await failuresIn(address)).length >= failures.length).catch(() => {})
+    await until(async () => done.size >= alive.length && (await failuresIn(address)).length >= failures.length).catch(
+      () => {}
+    )
     const problems = [
       ...differences(Array.from(done, value => `${value} was worked on`), alive.map(value => `${value} was worked on`)),
       ...differences(await failuresIn(address), failures)
     ]
-    if (problems.length > 0) throw new Error(`${problems.length} differences, such as:\n${problems.slice(0, 20).join('\n')}`)
-    say(`${values.length} messages with ${failures.length} failures, worked on ${begun} times through ${killsInAll} kills`)
+    if (problems.length > 0) {
+      throw new Error(`${problems.length} differences, such as:\n${problems.slice(0, 20).join('\n')}`)
+    }
+    say(
+      `${values.length} messages with ${failures.length} failures, worked on ${begun} times through ${killsInAll} kills`
+    )
   } catch (error) {
     throw new Error(`seed=${seed}: ${(error as Error).message}`, { cause: error })
   } finally {
@@ -84,17 +104,25 @@ const isDead = (value: number): boolean => value % 3 === 0
 
 const topics = { 'orders.billing.retry': 'waits', 'orders.billing.dlq': 'is dead' } as const
 type State = typeof topics[keyof typeof topics]
-const failure = (value: number | string, attempt: number | string, state: State): string => `${value} ${state} after attempt ${attempt}`
+const failure = (value: number | string, attempt: number | string, state: State): string =>
+  `${value} ${state} after attempt ${attempt}`
 
 function failuresOf (value: number): string[] {
   if (!isDead(value)) return value % 2 === 0 ? [failure(value, 1, 'waits')] : []
-  return Array.from({ length: soon.maxRetries + 1 }, (_, i) => failure(value, i + 1, i < soon.maxRetries ? 'waits' : 'is dead'))
+  return Array.from(
+    { length: soon.maxRetries + 1 },
+    (_, i) => failure(value, i + 1, i < soon.maxRetries ? 'waits' : 'is dead')
+  )
 }
 
 /** All that are stored, the same ones as often as they are there. */
 async function failuresIn (address: string): Promise<string[]> {
-  const found = await Promise.all(Object.entries(topics).map(async ([topic, state]) => (await recordsIn(address, topic))
-    .map(({ value, headers }) => failure(value!, headers['ringmq-dlq-attempts']!, state))))
+  const found = await Promise.all(
+    Object.entries(topics).map(async ([topic, state]) =>
+      (await recordsIn(address, topic))
+        .map(({ value, headers }) => failure(value!, headers['ringmq-dlq-attempts']!, state))
+    )
+  )
   return found.flat()
 }
 
@@ -102,5 +130,7 @@ function differences (found: readonly string[], expected: readonly string[]): st
   const wanted = new Set(expected)
   const counts = new Map(expected.map(text => [text, 0]))
   for (const text of found) counts.set(text, (counts.get(text) ?? 0) + 1)
-  return Array.from(counts).filter(([text, count]) => count !== Number(wanted.has(text))).map(([text, count]) => `${text}: ${count} times`)
+  return Array.from(counts).filter(([text, count]) => count !== Number(wanted.has(text))).map(([text, count]) =>
+    `${text}: ${count} times`
+  )
 }

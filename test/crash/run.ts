@@ -18,7 +18,11 @@ for (const [name, run] of Object.entries(cases)) {
   const error = await run(options, line => console.log(`       ${line}`)).then(() => undefined, (error: Error) => error)
   if (error === undefined) passed++
   else failed++
-  console.log(`${error === undefined ? 'ok    ' : 'not ok'} ${name.padEnd(10)} ${((performance.now() - started) / 1000).toFixed(1)} s`)
+  console.log(
+    `${error === undefined ? 'ok    ' : 'not ok'} ${name.padEnd(10)} ${
+      ((performance.now() - started) / 1000).toFixed(1)
+    } s`
+  )
   if (error !== undefined) console.log((error.stack ?? error.message).replace(/^/gm, '       '))
 }
 process.exitCode = failed === 0 ? 0 : 1

@@ -42,7 +42,9 @@ export async function startTwice (say: Say): Promise<void> {
           if (await started) throw new Error(`a second broker started on the same ${what}`)
           const { code } = await second.exited
           const lines = second.errors.trim().split('\n')
-          if (code !== 1 || lines.length !== 1 || !lines[0]!.startsWith('ringmq: cannot start')) throw new Error(`a second broker on the same ${what} ended with ${code} and said: ${second.output}`)
+          if (code !== 1 || lines.length !== 1 || !lines[0]!.startsWith('ringmq: cannot start')) {
+            throw new Error(`a second broker on the same ${what} ended with ${code} and said: ${second.output}`)
+          }
           say(`second broker on the same ${what}: ${lines[0]!.replaceAll(dataDir, 'DIR')}`)
         } finally {
           await second.kill()
@@ -71,14 +73,22 @@ export async function stopUnderLoad (say: Say): Promise<void> {
       client.close()
       const progress = new Progress()
       const producers = histories.map((history, i) => new LoadProducer({
-        name: `p${i}`, topic: 'load', partition: i, history, progress, chance: seededChance(i), idempotent: true
+        name: `p${i}`,
+        topic: 'load',
+        partition: i,
+        history,
+        progress,
+        chance: seededChance(i),
+        idempotent: true
       }))
       await Promise.all(producers.map(async producer => await producer.start(broker.address)))
       await progress.reached(200)
       const began = performance.now()
       const exit = await broker.signal('SIGTERM')
       const tookMs = Math.round(performance.now() - began)
-      if (exit.code !== 0) throw new Error(`SIGTERM ended with ${exit.code ?? exit.signal}: ${broker.errors.slice(-2000)}`)
+      if (exit.code !== 0) {
+        throw new Error(`SIGTERM ended with ${exit.code ?? exit.signal}: ${broker.errors.slice(-2000)}`)
+      }
       await Promise.all(producers.map(async producer => await producer.ended()))
       broker = await BrokerProcess.start({ ...options, flags: [...options.flags, '--logging-level', 'debug'] })
       const reader = await RawClient.connect(broker.address)
@@ -88,7 +98,9 @@ export async function stopUnderLoad (say: Say): Promise<void> {
         if (problems.length > 0) throw new Error(`after SIGTERM, partition ${i}: ${problems.join('; ')}`)
       }
       reader.close()
-      if (/torn|scanned [1-9]|"scannedBytes":[1-9]/.test(broker.errors)) throw new Error(`a start after a clean stop scanned its logs: ${broker.errors.slice(-2000)}`)
+      if (/torn|scanned [1-9]|"scannedBytes":[1-9]/.test(broker.errors)) {
+        throw new Error(`a start after a clean stop scanned its logs: ${broker.errors.slice(-2000)}`)
+      }
       say(`SIGTERM under load: exit 0 after ${tookMs} ms, ${progress.count} batches acknowledged`)
     } finally {
       await broker.kill()
@@ -126,10 +138,17 @@ export async function fillDisk (say: Say): Promise<void> {
     try {
       execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${diskBytes}`, 'tmpfs', disk], { stdio: 'pipe' })
     } catch (error) {
-      say(`full disk: skipped, no small disk can be mounted here (${String((error as { stderr?: Buffer }).stderr ?? error).trim()})`)
+      say(
+        `full disk: skipped, no small disk can be mounted here (${
+          String((error as { stderr?: Buffer }).stderr ?? error).trim()
+        })`
+      )
       return
     }
-    const broker = await BrokerProcess.start({ dataDir: join(disk, 'data'), flags: ['--threads', '2', '--log-flush', 'os'] })
+    const broker = await BrokerProcess.start({
+      dataDir: join(disk, 'data'),
+      flags: ['--threads', '2', '--log-flush', 'os']
+    })
     try {
       await writeUntilFull(broker, join(disk, 'filler'), say)
     } catch (error) {
@@ -144,8 +163,12 @@ export async function fillDisk (say: Say): Promise<void> {
 }
 
 /** The partition may have been cut back to what is safe, and lead anew, just now: clients then ask again. */
-async function readSoon (client: RawClient, topic: string, partition: number): Promise<Awaited<ReturnType<typeof readAll>>> {
-  for (let tries = 0; ; tries++) {
+async function readSoon (
+  client: RawClient,
+  topic: string,
+  partition: number
+): Promise<Awaited<ReturnType<typeof readAll>>> {
+  for (let tries = 0;; tries++) {
     try {
       return await readAll(client, topic, partition)
     } catch (error) {
@@ -176,7 +199,9 @@ async function writeUntilFull (broker: BrokerProcess, filler: string, say: Say):
     if (i * filling.length > diskBytes * 2) throw new Error('the disk was never full')
     errorCode = await write(i++)
   }
-  if (errorCode !== ErrorCode.KAFKA_STORAGE_ERROR && errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) throw new Error(`the first write without room got error ${errorCode}`)
+  if (errorCode !== ErrorCode.KAFKA_STORAGE_ERROR && errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) {
+    throw new Error(`the first write without room got error ${errorCode}`)
+  }
   const check = async (): Promise<void> => {
     for (const partition of [0, 1]) {
       const stored = (await readSoon(client, 'full', partition)).map(record => record.value)
@@ -187,7 +212,11 @@ async function writeUntilFull (broker: BrokerProcess, filler: string, say: Say):
       }
     }
     const others = await readAll(client, 'quiet')
-    if (others.length !== 1) throw new Error(`another partition has ${others.length} records, at ${await offsetAt(client, 'quiet', -1).then(JSON.stringify)}`)
+    if (others.length !== 1) {
+      throw new Error(
+        `another partition has ${others.length} records, at ${await offsetAt(client, 'quiet', -1).then(JSON.stringify)}`
+      )
+    }
   }
   await check()
   const writtenBefore = i
@@ -202,5 +231,9 @@ async function writeUntilFull (broker: BrokerProcess, filler: string, say: Say):
   await check()
   const { code } = await broker.signal('SIGTERM')
   if (code !== 0) throw new Error(`the broker ended with ${code}`)
-  say(`full disk: ${writtenBefore} writes until it was full, reads went on, writes went on ${i - writtenBefore - 20} tries after there was room again`)
+  say(
+    `full disk: ${writtenBefore} writes until it was full, reads went on, writes went on ${
+      i - writtenBefore - 20
+    } tries after there was room again`
+  )
 }

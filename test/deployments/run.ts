@@ -18,7 +18,11 @@ const results = await runTrial({ folder, deployments, workMsMax, seed, hasHopele
   .finally(() => rmSync(folder, { recursive: true, force: true }))
 for (const { service, orders, slowestStopMs, givenUp, problems, warnings } of results) {
   const stop = `the slowest stop took ${(slowestStopMs / 1000).toFixed(1)} s`
-  console.log(`${problems.length === 0 ? 'ok    ' : 'not ok'}  ${service}: ${deployments} deployments, ${orders} orders, ${givenUp} given up, ${stop}`)
+  console.log(
+    `${
+      problems.length === 0 ? 'ok    ' : 'not ok'
+    }  ${service}: ${deployments} deployments, ${orders} orders, ${givenUp} given up, ${stop}`
+  )
   for (const problem of problems) console.log(`        ${problem}`)
   for (const [warning, count] of warnings) console.log(`        stderr, ${count} times: ${warning}`)
 }

@@ -9,7 +9,10 @@ import { withSources } from '../examples/sources.ts'
 /** Above the slowest handler: a platform would kill the process after this time. */
 const graceMs = 120_000
 
-interface Instance { readonly child: ChildProcess, readonly ended: Promise<unknown> }
+interface Instance {
+  readonly child: ChildProcess
+  readonly ended: Promise<unknown>
+}
 
 export class Service {
   readonly name: string
@@ -29,13 +32,19 @@ export class Service {
     this.name = name
     this.#brokers = brokers.join()
     this.#file = join(folder, `${name}.mjs`)
-    writeFileSync(this.#file, withSources(readFileSync(join(import.meta.dirname, `../../examples/services/${name}.mjs`), 'utf8')))
+    writeFileSync(
+      this.#file,
+      withSources(readFileSync(join(import.meta.dirname, `../../examples/services/${name}.mjs`), 'utf8'))
+    )
   }
 
   /** Resolves when the new process handles signals. */
   async start (): Promise<void> {
     const env = { ...process.env, NODE_OPTIONS: '', RINGMQ_BROKER: this.#brokers }
-    const child = spawn(process.execPath, ['--no-concurrent-sparkplug', this.#file], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(process.execPath, ['--no-concurrent-sparkplug', this.#file], {
+      env,
+      stdio: ['ignore', 'pipe', 'pipe']
+    })
     this.#children.add(child)
     const ready = Promise.withResolvers<void>()
     createInterface(child.stdout).on('line', line => {
@@ -47,7 +56,9 @@ export class Service {
     })
     const ended = once(child, 'close').then(([code, signal]) => {
       this.#children.delete(child)
-      if (code !== 0 || !child.killed) this.problems.push(`a process ended with ${signal ?? code}${child.killed ? '' : ' by itself'}`)
+      if (code !== 0 || !child.killed) {
+        this.problems.push(`a process ended with ${signal ?? code}${child.killed ? '' : ' by itself'}`)
+      }
     })
     this.#serving.push({ child, ended })
     await Promise.race([ready.promise, ended])

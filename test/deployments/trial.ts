@@ -31,7 +31,11 @@ export interface ServiceResult {
   readonly warnings: ReadonlyMap<string, number>
 }
 
-interface Order { readonly id: number, readonly workMs: number, readonly failures: number }
+interface Order {
+  readonly id: number
+  readonly workMs: number
+  readonly failures: number
+}
 
 const hopeless = 1000
 const orderPauseMs = 100
@@ -42,16 +46,22 @@ const resultTopics = { group: 'shipments', retries: 'receipts', transactions: 'i
 
 export async function runTrial (options: TrialOptions): Promise<ServiceResult[]> {
   const cluster = await Cluster.start({ network: await openNetwork('plain', 3), folder: options.folder })
-  const services = [...Object.keys(resultTopics), 'tasks'].map(name => new Service(name, options.folder, cluster.addresses))
+  const services = [...Object.keys(resultTopics), 'tasks'].map(name =>
+    new Service(name, options.folder, cluster.addresses)
+  )
   const client = new RingMQ({ brokers: cluster.addresses, timeoutMs: 60_000 })
   const queue = new JobQueue({ storage: new BrokerStorage({ brokers: cluster.addresses }) })
   try {
-    for (const name of ['orders', ...Object.values(resultTopics)]) await client.admin().createTopic({ name, partitions: 6, replicas: 3 })
+    for (const name of ['orders', ...Object.values(resultTopics)]) {
+      await client.admin().createTopic({ name, partitions: 6, replicas: 3 })
+    }
     await queue.start()
     const deployed = new AbortController()
     const [orders] = await Promise.all([
       sendOrders(client, queue, options, deployed.signal),
-      Promise.all(services.map(async (service, i) => await deploy(service, options, options.seed + i))).finally(() => deployed.abort())
+      Promise.all(services.map(async (service, i) => await deploy(service, options, options.seed + i))).finally(() =>
+        deployed.abort()
+      )
     ])
     return await Promise.all(services.map(async service => await judge(service, orders, client, queue)))
   } finally {
@@ -61,7 +71,12 @@ export async function runTrial (options: TrialOptions): Promise<ServiceResult[]>
   }
 }
 
-async function sendOrders (client: RingMQ, queue: JobQueue, options: TrialOptions, stop: AbortSignal): Promise<Order[]> {
+async function sendOrders (
+  client: RingMQ,
+  queue: JobQueue,
+  options: TrialOptions,
+  stop: AbortSignal
+): Promise<Order[]> {
   const { workMsMax, seed, hasHopeless } = options
   const chance = seededChance(seed)
   const orders: Order[] = []
@@ -95,21 +110,32 @@ async function deploy (service: Service, { deployments, print }: TrialOptions, s
 }
 
 /** Waits until the service has caught up, stops it, and compares what it did with the orders. */
-async function judge (service: Service, orders: readonly Order[], client: RingMQ, queue: JobQueue): Promise<ServiceResult> {
+async function judge (
+  service: Service,
+  orders: readonly Order[],
+  client: RingMQ,
+  queue: JobQueue
+): Promise<ServiceResult> {
   const { name, done } = service
   const canFail = name === 'retries' || name === 'tasks'
   const failing = new Set(orders.filter(({ failures }) => canFail && failures === hopeless).map(({ id }) => id))
   const good = orders.map(({ id }) => id).filter(id => !failing.has(id))
-  const countGivenUp = async (): Promise<number> => name === 'tasks'
-    ? (await queue.stats('parcels')).buried
-    : name === 'retries' ? (await Array.fromAsync(client.deadLetters({ group: 'mailing', topic: 'orders' }).list())).length : 0
+  const countGivenUp = async (): Promise<number> =>
+    name === 'tasks'
+      ? (await queue.stats('parcels')).buried
+      : name === 'retries'
+      ? (await Array.fromAsync(client.deadLetters({ group: 'mailing', topic: 'orders' }).list())).length
+      : 0
   const endMs = performance.now() + drainMsMax
   while (performance.now() < endMs && (done.size < good.length || await countGivenUp() < failing.size)) await sleep(500)
   await service.stopAll()
 
-  const results = name === 'tasks' ? await takeLabels(queue) : await readResults(client, resultTopics[name as keyof typeof resultTopics])
+  const results = name === 'tasks'
+    ? await takeLabels(queue)
+    : await readResults(client, resultTopics[name as keyof typeof resultTopics])
   const givenUp = await countGivenUp()
-  const listed = (what: string, ids: readonly number[]): string[] => ids.length === 0 ? [] : [`${ids.length} ${what}: ${ids.slice(0, 10).join()}`]
+  const listed = (what: string, ids: readonly number[]): string[] =>
+    ids.length === 0 ? [] : [`${ids.length} ${what}: ${ids.slice(0, 10).join()}`]
   const problems = [
     ...service.problems,
     ...listed('not done', good.filter(id => !done.has(id))),
@@ -118,7 +144,14 @@ async function judge (service: Service, orders: readonly Order[], client: RingMQ
     // All good orders are done, so with the right count only the hopeless ones were given up.
     ...givenUp === failing.size ? [] : [`${givenUp} given up in place of ${failing.size}`]
   ]
-  return { service: name, orders: orders.length, slowestStopMs: service.slowestStopMs, givenUp, problems, warnings: service.warnings }
+  return {
+    service: name,
+    orders: orders.length,
+    slowestStopMs: service.slowestStopMs,
+    givenUp,
+    problems,
+    warnings: service.warnings
+  }
 }
 
 async function readResults (client: RingMQ, topic: string): Promise<Map<number, number>> {

@@ -22,14 +22,20 @@ t.test('endpoints that are dead, silent or no etcd are passed over, and named wh
   const hung = await listen(t, http.createServer(() => {}))
   const stranger = await listen(t, http.createServer((_request, response) => response.writeHead(418).end('tea')))
   // Node hands such a connection over, and says nothing more about the request.
-  const upgrading = await listen(t, http.createServer(({ socket }) => socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: h2c\r\n\r\n')))
+  const upgrading = await listen(
+    t,
+    http.createServer(({ socket }) =>
+      socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: h2c\r\n\r\n')
+    )
+  )
   const good = await listen(t, http.createServer((_request, response) => response.end('{}')))
   const bad = [dead, hung, stranger, upgrading]
   t.equal((await new EtcdClient([...bad, good], 300).list('/k/')).size, 0)
   const none = new EtcdClient(bad, 300)
   await t.rejects(none.list('/k/'), {
     name: 'EtcdError',
-    message: `${dead}: connection refused; ${hung}: no answer within 300 ms; ${stranger}: no etcd 3.4 or newer: HTTP 418; ${upgrading}: no etcd 3.4 or newer: HTTP 101`
+    message:
+      `${dead}: connection refused; ${hung}: no answer within 300 ms; ${stranger}: no etcd 3.4 or newer: HTTP 418; ${upgrading}: no etcd 3.4 or newer: HTTP 101`
   } as EtcdError)
   const closing = none.list('/k/').catch((error: Error) => error)
   none.close()
@@ -39,9 +45,11 @@ t.test('endpoints that are dead, silent or no etcd are passed over, and named wh
 /** As etcd sends them: of a lease that is gone, and of a cluster without a leader, from an ordinary call and inside of a stream. */
 const errorForms = {
   'etcd 3.4 and 3.5': {
-    gone: '{"error":"etcdserver: requested lease not found","code":5,"message":"etcdserver: requested lease not found"}',
+    gone:
+      '{"error":"etcdserver: requested lease not found","code":5,"message":"etcdserver: requested lease not found"}',
     leaderless: '{"error":"etcdserver: no leader","code":14,"message":"etcdserver: no leader"}',
-    stream: '{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}'
+    stream:
+      '{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}'
   },
   'etcd 3.6': {
     gone: '{"code":5,"message":"etcdserver: requested lease not found"}',
@@ -53,7 +61,10 @@ const errorForms = {
 for (const [version, { gone, leaderless, stream }] of Object.entries(errorForms)) {
   t.test(`errors of ${version} keep their code and their reason`, async t => {
     let answer = { status: 404, body: gone }
-    const endpoint = await listen(t, http.createServer((_request, response) => response.writeHead(answer.status).end(answer.body)))
+    const endpoint = await listen(
+      t,
+      http.createServer((_request, response) => response.writeHead(answer.status).end(answer.body))
+    )
     const etcd = new EtcdClient([endpoint], 5000)
     t.equal(await etcd.put('/k', 'v', '7'), false, 'there is no such lease')
     await etcd.revoke('7')

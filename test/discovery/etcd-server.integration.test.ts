@@ -43,7 +43,9 @@ t.test('keys, leases and what is not there', options, async t => {
 t.test('of many who write at once one wins', options, async t => {
   const { endpoint } = await EtcdServer.start(t)
   const records = Array.from({ length: 20 }, (_, index) => brokerRecord(index + 1, `cluster-${index + 1}`))
-  const won = await Promise.all(records.map(async record => await new EtcdCluster(new EtcdClient([endpoint], 5000), 'race').found(record)))
+  const won = await Promise.all(
+    records.map(async record => await new EtcdCluster(new EtcdClient([endpoint], 5000), 'race').found(record))
+  )
   t.equal(new Set(won.map(({ clusterId }) => clusterId)).size, 1)
   t.equal(won.filter((record, index) => record.directoryId === records[index]!.directoryId).length, 1)
   const other = await new EtcdCluster(new EtcdClient([endpoint], 5000), 'other').found(records[3]!)
@@ -59,7 +61,12 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
     self: brokerRecord(2),
     founder: brokerRecord(1),
     logger: keepLines(lines),
-    metrics: { registered: yes => { registered = yes }, failed: () => {} },
+    metrics: {
+      registered: yes => {
+        registered = yes
+      },
+      failed: () => {}
+    },
     roundMs: 50,
     leaseSeconds: 2
   })
@@ -80,7 +87,8 @@ t.test('a registration outlives a frozen and a restarted etcd, and a lease that 
 
   // Behind the registration's back its lease is taken away.
   const thief = new EtcdClient([server.endpoint], 5000)
-  const { leases } = await (await fetch(`http://${server.endpoint}/v3/lease/leases`, { method: 'POST', body: '{}' })).json() as { leases: Array<{ ID: string }> }
+  const { leases } = await (await fetch(`http://${server.endpoint}/v3/lease/leases`, { method: 'POST', body: '{}' }))
+    .json() as { leases: Array<{ ID: string }> }
   for (const { ID } of leases) await thief.revoke(ID)
   await until(() => lines.includes('warn lost the lease in etcd; registering again'), 'the loss is noticed')
   await until(isThere, 'it is registered again')
@@ -107,14 +115,22 @@ t.test('brokers that start at once: one founds, the others join it', options, as
     const address = `10.0.0.${index}:7001`
     const directory = await DataDirectory.open({ path: '/data', disk, chance: seededChance(index), lock: false })
     const membership = await findMembership({
-      config: brokerConfig({ nodeId: `b${index}`, raftAddr: address, discoveryType: 'etcd', discoveryEndpoints: server.endpoint }),
+      config: brokerConfig({
+        nodeId: `b${index}`,
+        raftAddr: address,
+        discoveryType: 'etcd',
+        discoveryEndpoints: server.endpoint
+      }),
       directory,
       calls: {
         discover: async ({ host, port }) => {
           const asked = running.get(`${host}:${port}`)
           if (asked === undefined) throw new Error('connection refused')
           const { clusterId, nodeId, member, metadataInitialVoters: founders, peers } = asked
-          return discoveredOf({ clusterId, nodeId, member, founders, peers }, { nodeName: 'any', directoryId: 'any', address: { host, port } })
+          return discoveredOf(
+            { clusterId, nodeId, member, founders, peers },
+            { nodeName: 'any', directoryId: 'any', address: { host, port } }
+          )
         },
         answer: async () => ({ close: async () => {} }),
         join: async ({ host, port }, request) => {
@@ -136,7 +152,12 @@ t.test('brokers that start at once: one founds, the others join it', options, as
     running.set(address, membership)
     world.begin(membership)
     const discovery = await openDiscovery({
-      config: brokerConfig({ nodeId: `b${index}`, raftAddr: address, discoveryType: 'etcd', discoveryEndpoints: server.endpoint }),
+      config: brokerConfig({
+        nodeId: `b${index}`,
+        raftAddr: address,
+        discoveryType: 'etcd',
+        discoveryEndpoints: server.endpoint
+      }),
       membership,
       directoryId: directory.identity.directoryId,
       address: { host: `10.0.0.${index}`, port: 7001 },
@@ -147,7 +168,9 @@ t.test('brokers that start at once: one founds, the others join it', options, as
     await until(() => joinedOf(directory.identity) !== undefined, 'others are heard of')
     return membership
   }
-  world.hasQuorum = ({ clusterId, voters }) => [...running.values()].some(membership => membership.clusterId === clusterId && membership.member === 1) && voters.size > 0
+  world.hasQuorum = ({ clusterId, voters }) =>
+    [...running.values()].some(membership => membership.clusterId === clusterId && membership.member === 1) &&
+    voters.size > 0
   const memberships = await Promise.all([1, 2, 3, 4].map(async index => await find(index, new MemoryDisk())))
   t.equal(new Set(memberships.map(({ clusterId }) => clusterId)).size, 1)
   t.same(memberships.map(({ member }) => member).sort(), [1, 2, 3, 4])
@@ -158,7 +181,14 @@ t.test('brokers that start at once: one founds, the others join it', options, as
 
 t.test('a list needs no etcd while it runs', async t => {
   const membership = aloneIn('c', 'a', 'd', true)
-  const discovery = await openDiscovery({ config: brokerConfig({ raftAddr: 'a:1' }), membership, directoryId: 'd', address: { host: 'a', port: 1 }, logger: keepLines([]), metrics: silent })
+  const discovery = await openDiscovery({
+    config: brokerConfig({ raftAddr: 'a:1' }),
+    membership,
+    directoryId: 'd',
+    address: { host: 'a', port: 1 },
+    logger: keepLines([]),
+    metrics: silent
+  })
   t.same(discovery.peers(), [])
   await discovery.close()
 })

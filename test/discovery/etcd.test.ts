@@ -9,9 +9,11 @@ import { type Machine, World } from './world.ts'
 t.setTimeout(600_000)
 
 const minute = 60_000
-const allIn = (machines: readonly Machine[]) => (): boolean => machines.every(({ process }) => process?.membership !== undefined)
+const allIn = (machines: readonly Machine[]) => (): boolean =>
+  machines.every(({ process }) => process?.membership !== undefined)
 const membershipOf = (machine: Machine): Membership => machine.process!.membership!
-const said = (world: World, name: string): string[] => world.lines.filter(line => line.startsWith(`${name} `)).map(line => line.slice(2))
+const said = (world: World, name: string): string[] =>
+  world.lines.filter(line => line.startsWith(`${name} `)).map(line => line.slice(2))
 
 function etcdMachines (world: World, etcd: FakeEtcd, count: number): Machine[] {
   return Array.from({ length: count }, (_, index) => world.machine({
@@ -30,7 +32,11 @@ t.test('the first one founds, later ones join by themselves', async t => {
     await world.run(minute, allIn([machine]))
   }
   const [a, b, c] = machines.map(membershipOf) as [Membership, Membership, Membership]
-  t.same([a, b, c].map(({ nodeId, member, clusterId }) => [nodeId, member, clusterId]), [[1, 1, a.clusterId], [2, 2, a.clusterId], [3, 3, a.clusterId]])
+  t.same([a, b, c].map(({ nodeId, member, clusterId }) => [nodeId, member, clusterId]), [
+    [1, 1, a.clusterId],
+    [2, 2, a.clusterId],
+    [3, 3, a.clusterId]
+  ])
   t.match(c.metadataInitialVoters, [{ member: 1, nodeName: 'a', host: '10.0.0.1', port: 7001 }])
   t.equal(c.metadataInitialVoters.length, 1)
   t.same(c.peers.map(({ member }) => member), [1, 2])
@@ -49,7 +55,9 @@ t.test('started together, killed and silent at any moment: one founder, each mem
       await world.run(world.chance.next() * 400)
       const machine = machines[Math.floor(world.chance.next() * machines.length)]!
       const dice = world.chance.next()
-      const isFounder = etcd.keys.get('/ringmq/default/cluster')?.value.includes(`"nodeName":"${machine.config.nodeId}"`)
+      const isFounder = etcd.keys.get('/ringmq/default/cluster')?.value.includes(
+        `"nodeName":"${machine.config.nodeId}"`
+      )
       if (machine.process === undefined) machine.start()
       else if (dice < 0.5) machine.kill(true)
       else if (dice < 0.7 && isFounder === false) machine.erase()
@@ -117,7 +125,12 @@ t.test('refused: another cluster in etcd, something else there', async t => {
   machine.kill()
   const process = machine.start()
   await world.run(minute)
-  t.equal(process.error?.message, `data_dir belongs to cluster ${clusterId}, but etcd (cluster_name default) belongs to cluster ${membershipOf(stranger).clusterId}: give the broker the data_dir or the discovery.endpoints of one cluster`)
+  t.equal(
+    process.error?.message,
+    `data_dir belongs to cluster ${clusterId}, but etcd (cluster_name default) belongs to cluster ${
+      membershipOf(stranger).clusterId
+    }: give the broker the data_dir or the discovery.endpoints of one cluster`
+  )
   machine.erase()
   etcd.keys.set('/ringmq/default/cluster', { value: 'hello', lease: undefined })
   const fresh = machine.start()

@@ -36,7 +36,9 @@ export class FakeEtcd implements EtcdPort {
   }
 
   async list (prefix: string): Promise<ReadonlyMap<string, string>> {
-    return await this.#call(() => new Map([...this.keys].filter(([key]) => key.startsWith(prefix)).map(([key, { value }]) => [key, value])))
+    return await this.#call(() =>
+      new Map([...this.keys].filter(([key]) => key.startsWith(prefix)).map(([key, { value }]) => [key, value]))
+    )
   }
 
   async grant (): Promise<Lease> {
@@ -78,7 +80,10 @@ export class FakeEtcd implements EtcdPort {
         }
         const result = work()
         const lost = world.chance.next() < this.amnesia
-        world.later(lost ? 5000 : world.network.delayMs('etcd', 'broker'), () => lost ? reject(new Error('127.0.0.1:2379: no answer within 5000 ms')) : resolve(result))
+        world.later(
+          lost ? 5000 : world.network.delayMs('etcd', 'broker'),
+          () => lost ? reject(new Error('127.0.0.1:2379: no answer within 5000 ms')) : resolve(result)
+        )
       })
     })
   }

@@ -11,16 +11,28 @@ import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 
 /** Why tests with a real etcd cannot run here; undefined: they can. */
-export const withoutEtcd: string | undefined = spawnSync('etcd', ['--version']).status === 0 ? undefined : 'there is no etcd in PATH (Debian: apt-get install etcd-server)'
+export const withoutEtcd: string | undefined = spawnSync('etcd', ['--version']).status === 0
+  ? undefined
+  : 'there is no etcd in PATH (Debian: apt-get install etcd-server)'
 
 /** Keeps what is logged: `level message`. */
 export function keepLines (lines: string[]): Logger {
-  const say = (level: string) => (_fields: unknown, message: string): void => { lines.push(`${level} ${message}`) }
+  const say = (level: string) => (_fields: unknown, message: string): void => {
+    lines.push(`${level} ${message}`)
+  }
   return { info: say('info'), warn: say('warn'), error: say('error') } as unknown as Logger
 }
 
 export function brokerRecord (member: number, clusterId = 'cluster-1'): BrokerRecord {
-  return { clusterId, nodeName: `b${member}`, directoryId: `directory-${member}`, nodeId: member as NodeId, member: member as MemberId, host: `10.0.0.${member}`, port: 7001 }
+  return {
+    clusterId,
+    nodeName: `b${member}`,
+    directoryId: `directory-${member}`,
+    nodeId: member as NodeId,
+    member: member as MemberId,
+    host: `10.0.0.${member}`,
+    port: 7001
+  }
 }
 
 /** A real etcd, killed with the test, that keeps its data and its port over a restart. */
@@ -33,8 +45,18 @@ export class EtcdServer {
     this.endpoint = `127.0.0.1:${port}`
     const [client, peer] = [`http://${this.endpoint}`, `http://127.0.0.1:${peerPort}`]
     this.#arguments = [
-      '--data-dir', folder, '--listen-client-urls', client, '--advertise-client-urls', client,
-      '--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer, '--initial-cluster', `default=${peer}`
+      '--data-dir',
+      folder,
+      '--listen-client-urls',
+      client,
+      '--advertise-client-urls',
+      client,
+      '--listen-peer-urls',
+      peer,
+      '--initial-advertise-peer-urls',
+      peer,
+      '--initial-cluster',
+      `default=${peer}`
     ]
   }
 
@@ -54,7 +76,10 @@ export class EtcdServer {
     this.#child = child
     await until(async () => {
       if (child.exitCode !== null) throw new Error(`etcd ended with ${child.exitCode}`)
-      return await fetch(`http://${this.endpoint}/health`).then(async answer => (await answer.text()).includes('true'), () => false)
+      return await fetch(`http://${this.endpoint}/health`).then(
+        async answer => (await answer.text()).includes('true'),
+        () => false
+      )
     }, 'etcd is healthy')
   }
 

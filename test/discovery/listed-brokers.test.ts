@@ -7,9 +7,11 @@ import { listedMachines, type Machine, World } from './world.ts'
 t.setTimeout(600_000)
 
 const minute = 60_000
-const allIn = (machines: readonly Machine[]) => (): boolean => machines.every(({ process }) => process?.membership !== undefined)
+const allIn = (machines: readonly Machine[]) => (): boolean =>
+  machines.every(({ process }) => process?.membership !== undefined)
 const membershipOf = (machine: Machine): Membership => machine.process!.membership!
-const said = (world: World, name: string): string[] => world.lines.filter(line => line.startsWith(`${name} `)).map(line => line.slice(2))
+const said = (world: World, name: string): string[] =>
+  world.lines.filter(line => line.startsWith(`${name} `)).map(line => line.slice(2))
 
 t.test('all first brokers found one cluster, whatever the order of their starts', async t => {
   for (const order of [[0, 1, 2], [2, 1, 0], [1, 0, 2]]) {
@@ -18,15 +20,25 @@ t.test('all first brokers found one cluster, whatever the order of their starts'
     for (const index of order) {
       machines[index]!.start()
       await world.run(5000)
-      if (index !== order.at(-1)) t.notOk(machines.some(({ process }) => process?.membership), 'nobody founds without all of them')
+      if (index !== order.at(-1)) {
+        t.notOk(machines.some(({ process }) => process?.membership), 'nobody founds without all of them')
+      }
     }
     await world.run(minute, allIn(machines))
     const [a, b, c] = machines.map(membershipOf) as [Membership, Membership, Membership]
-    t.same([a, b, c].map(({ nodeId, member, fresh }) => [nodeId, member, fresh]), [[1, 1, true], [2, 2, true], [3, 3, true]], 'in the order of the list')
+    t.same([a, b, c].map(({ nodeId, member, fresh }) => [nodeId, member, fresh]), [
+      [1, 1, true],
+      [2, 2, true],
+      [3, 3, true]
+    ], 'in the order of the list')
     t.match(a.clusterId, /^[0-9a-f]{32}$/)
     t.equal(b.clusterId, a.clusterId)
     t.same([b.metadataInitialVoters, c.metadataInitialVoters], [a.metadataInitialVoters, a.metadataInitialVoters])
-    t.match(a.metadataInitialVoters, [{ member: 1, nodeName: 'a', host: '10.0.0.1', port: 7001 }, { member: 2, nodeName: 'b' }, { member: 3, nodeName: 'c' }])
+    t.match(a.metadataInitialVoters, [
+      { member: 1, nodeName: 'a', host: '10.0.0.1', port: 7001 },
+      { member: 2, nodeName: 'b' },
+      { member: 3, nodeName: 'c' }
+    ])
     t.same(c.peers.map(({ member, host }) => [member, host]), [[1, '10.0.0.1'], [2, '10.0.0.2']])
   }
 })
@@ -34,13 +46,22 @@ t.test('all first brokers found one cluster, whatever the order of their starts'
 t.test('a list of one founds alone; others can join it', async t => {
   const world = new World()
   const [first] = listedMachines(world, 1) as [Machine]
-  const second = world.machine({ address: '10.0.0.9:7001', config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001'] } })
+  const second = world.machine({
+    address: '10.0.0.9:7001',
+    config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001'] }
+  })
   first.start()
   await world.run(minute, allIn([first]))
   t.match(membershipOf(first), { nodeId: 1, member: 1, metadataInitialVoters: [{ nodeName: 'a' }], peers: [] })
   second.start()
   await world.run(minute, allIn([second]))
-  t.match(membershipOf(second), { clusterId: membershipOf(first).clusterId, nodeId: 2, member: 2, fresh: true, peers: [{ member: 1, host: '10.0.0.1', port: 7001 }] })
+  t.match(membershipOf(second), {
+    clusterId: membershipOf(first).clusterId,
+    nodeId: 2,
+    member: 2,
+    fresh: true,
+    peers: [{ member: 1, host: '10.0.0.1', port: 7001 }]
+  })
   t.same(membershipOf(second).metadataInitialVoters, membershipOf(first).metadataInitialVoters, 'it is no founder')
 })
 
@@ -94,7 +115,10 @@ t.test('a broker of the list whose disk was erased joins as a new member of the 
 t.test('a list of one does not found again after its disk was erased: who joined it looks for it', async t => {
   const world = new World()
   const [first] = listedMachines(world, 1) as [Machine]
-  const second = world.machine({ address: '10.0.0.9:7001', config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001'] } })
+  const second = world.machine({
+    address: '10.0.0.9:7001',
+    config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001'] }
+  })
   first.start()
   second.start()
   await world.run(minute, allIn([first, second]))
@@ -104,7 +128,10 @@ t.test('a list of one does not found again after its disk was erased: who joined
   first.erase()
   const process = first.start()
   await world.run(minute)
-  t.match(process.error?.message, `members of cluster ${clusterId} look for this broker at 10.0.0.1:7001, but its data_dir is empty: name one of them in discovery.endpoints`)
+  t.match(
+    process.error?.message,
+    `members of cluster ${clusterId} look for this broker at 10.0.0.1:7001, but its data_dir is empty: name one of them in discovery.endpoints`
+  )
   first.config = { ...first.config, discoveryEndpoints: ['10.0.0.1:7001', '10.0.0.9:7001'] }
   first.start()
   await world.run(minute, allIn([first]))
@@ -130,7 +157,10 @@ t.test('an erased broker never founds again, not even while it sees only fresh o
   await world.run(minute)
   t.equal(membershipOf(machines[2]!).clusterId, clusterId)
   t.notOk(machines[0]!.process!.membership, 'a cluster without a majority takes nobody in')
-  t.match(said(world, 'a').at(-1), `waiting for cluster ${clusterId} to register this broker (10.0.0.3:7001: no leader)`)
+  t.match(
+    said(world, 'a').at(-1),
+    `waiting for cluster ${clusterId} to register this broker (10.0.0.3:7001: no leader)`
+  )
 })
 
 t.test('a founder asks everybody twice: who was fresh may be a member by the time the last one has answered', async t => {
@@ -142,7 +172,8 @@ t.test('a founder asks everybody twice: who was fresh may be a member by the tim
   let slow = false
   world.network = {
     delayMs: (from, to) => slow && from === a.address && to === c.address ? 2000 : 1,
-    loses: (from, to) => cut.some(pair => pair.includes(from) && pair.some(machine => machine !== from && machine.address === to))
+    loses: (from, to) =>
+      cut.some(pair => pair.includes(from) && pair.some(machine => machine !== from && machine.address === to))
   }
   for (const machine of machines) machine.start()
   await world.run(minute, allIn([a]))
@@ -175,8 +206,11 @@ t.test('the word of a founder that is gone does not count once others rely on th
   let isFirstLife = true
   world.network = {
     // Once it has founded, its words are long on their way to the second, and do not reach the third.
-    delayMs: (from, to) => isFirstLife && a.process?.membership !== undefined && from === a.address && to === b.address ? 3000 : 1,
-    loses: (from, to) => isFirstLife && a.process?.membership !== undefined && (from === c ? to === a.address : from === a && to === c.address)
+    delayMs: (from, to) =>
+      isFirstLife && a.process?.membership !== undefined && from === a.address && to === b.address ? 3000 : 1,
+    loses: (from, to) =>
+      isFirstLife && a.process?.membership !== undefined &&
+      (from === c ? to === a.address : from === a && to === c.address)
   }
   for (const machine of machines) machine.start()
   await world.run(minute, allIn([a]))
@@ -218,8 +252,16 @@ t.test('others that are not first in the list wait for the first', async t => {
 })
 
 const refusals: ReadonlyArray<[name: string, change: (machines: Machine[]) => void, message: RegExp]> = [
-  ['lists that differ', machines => { machines[1]!.config = { ...machines[1]!.config, discoveryEndpoints: ['10.0.0.1:7001', '10.0.0.2:7001'] } }, /has another list of first brokers: discovery.endpoints is 10\.0\.0\.1:7001,10\.0\.0\.2:7001(,10\.0\.0\.3:7001)? here and/],
-  ['two brokers of one name', machines => { machines[1]!.config = { ...machines[1]!.config, nodeId: 'a' } }, /the same node_id "a"/]
+  [
+    'lists that differ',
+    machines => {
+      machines[1]!.config = { ...machines[1]!.config, discoveryEndpoints: ['10.0.0.1:7001', '10.0.0.2:7001'] }
+    },
+    /has another list of first brokers: discovery.endpoints is 10\.0\.0\.1:7001,10\.0\.0\.2:7001(,10\.0\.0\.3:7001)? here and/
+  ],
+  ['two brokers of one name', machines => {
+    machines[1]!.config = { ...machines[1]!.config, nodeId: 'a' }
+  }, /the same node_id "a"/]
 ]
 for (const [name, change, message] of refusals) {
   t.test(`refused: ${name}`, async t => {
@@ -228,7 +270,10 @@ for (const [name, change, message] of refusals) {
     change(machines)
     const processes = machines.slice(0, 2).map(machine => machine.start())
     await world.run(10_000)
-    t.ok(processes.some(({ error }) => message.test(error?.message ?? '')), String(processes.map(({ error }) => error?.message)))
+    t.ok(
+      processes.some(({ error }) => message.test(error?.message ?? '')),
+      String(processes.map(({ error }) => error?.message))
+    )
     t.notOk(processes.some(({ membership }) => membership))
   })
 }
@@ -246,18 +291,28 @@ t.test('refused: two others of one name are seen by who would found', async t =>
 
 t.test('refused: a list that calls this very broker by another name', async t => {
   const world = new World()
-  const machine = world.machine({ address: '127.0.0.1:7001', config: { nodeId: 'a', discoveryEndpoints: ['localhost:7001', '127.0.0.1:7002'] } })
+  const machine = world.machine({
+    address: '127.0.0.1:7001',
+    config: { nodeId: 'a', discoveryEndpoints: ['localhost:7001', '127.0.0.1:7002'] }
+  })
   const at = world.at.bind(world)
   world.at = address => at(address === 'localhost:7001' ? '127.0.0.1:7001' : address)
   const process = machine.start()
   await world.run(30_000)
-  t.match(process.error?.message, /names this broker as localhost:7001, but its address for others is 127\.0\.0\.1:7001/, 'said when the others are there')
+  t.match(
+    process.error?.message,
+    /names this broker as localhost:7001, but its address for others is 127\.0\.0\.1:7001/,
+    'said when the others are there'
+  )
 })
 
 t.test('a broker outside of the list waits until it is founded, then joins', async t => {
   const world = new World()
   const machines = listedMachines(world, 2)
-  const outside = world.machine({ address: '10.0.0.9:7001', config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001', '10.0.0.2:7001'] } })
+  const outside = world.machine({
+    address: '10.0.0.9:7001',
+    config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001', '10.0.0.2:7001'] }
+  })
   outside.start()
   await world.run(5000)
   machines[1]!.start()
@@ -270,15 +325,27 @@ t.test('a broker outside of the list waits until it is founded, then joins', asy
 
 t.test('refused: brokers of two clusters in one list', async t => {
   const world = new World()
-  const one = world.machine({ address: '10.0.1.1:7001', config: { nodeId: 'a', discoveryEndpoints: ['10.0.1.1:7001'] } })
-  const other = world.machine({ address: '10.0.2.1:7001', config: { nodeId: 'b', discoveryEndpoints: ['10.0.2.1:7001'] } })
+  const one = world.machine({
+    address: '10.0.1.1:7001',
+    config: { nodeId: 'a', discoveryEndpoints: ['10.0.1.1:7001'] }
+  })
+  const other = world.machine({
+    address: '10.0.2.1:7001',
+    config: { nodeId: 'b', discoveryEndpoints: ['10.0.2.1:7001'] }
+  })
   one.start()
   other.start()
   await world.run(minute, allIn([one, other]))
-  const third = world.machine({ address: '10.0.3.1:7001', config: { nodeId: 'j', discoveryEndpoints: ['10.0.1.1:7001', '10.0.2.1:7001'] } })
+  const third = world.machine({
+    address: '10.0.3.1:7001',
+    config: { nodeId: 'j', discoveryEndpoints: ['10.0.1.1:7001', '10.0.2.1:7001'] }
+  })
   const process = third.start()
   await world.run(minute)
-  t.match(process.error?.message, /names brokers of two clusters: 10\.0\.1\.1:7001 belongs to \w{32}, 10\.0\.2\.1:7001 to \w{32}/)
+  t.match(
+    process.error?.message,
+    /names brokers of two clusters: 10\.0\.1\.1:7001 belongs to \w{32}, 10\.0\.2\.1:7001 to \w{32}/
+  )
   // And one that belongs to a cluster finds another one behind its endpoints.
   one.kill()
   one.config = { ...one.config, discoveryEndpoints: ['10.0.2.1:7001'] }
@@ -292,7 +359,10 @@ t.test('a registration whose answer was lost is found again', async t => {
   const [first] = listedMachines(world, 1) as [Machine]
   first.start()
   await world.run(minute, allIn([first]))
-  const second = world.machine({ address: '10.0.0.9:7001', config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001'] } })
+  const second = world.machine({
+    address: '10.0.0.9:7001',
+    config: { nodeId: 'j', discoveryEndpoints: ['10.0.0.1:7001'] }
+  })
   const table = world.tables.get(membershipOf(first).clusterId)!
   // Answers of the first are lost as soon as it has registered somebody.
   world.network = { delayMs: () => 1, loses: from => from === first && table.members.size > 1 }
@@ -313,10 +383,16 @@ t.test('a name that is in use is waited for, as it may be given up; what will no
   const machines = listedMachines(world, 3)
   for (const machine of machines) machine.start()
   await world.run(minute, allIn(machines))
-  const twin = world.machine({ address: '10.0.0.9:7001', config: { nodeId: 'b', discoveryEndpoints: ['10.0.0.1:7001'] } })
+  const twin = world.machine({
+    address: '10.0.0.9:7001',
+    config: { nodeId: 'b', discoveryEndpoints: ['10.0.0.1:7001'] }
+  })
   twin.start()
   await world.run(minute)
-  t.match(world.lines.at(-1), /waiting for cluster \w+ to register this broker \(10\.0\.0\.1:7001: node_id b is used by another broker that runs\)/)
+  t.match(
+    world.lines.at(-1),
+    /waiting for cluster \w+ to register this broker \(10\.0\.0\.1:7001: node_id b is used by another broker that runs\)/
+  )
   machines[1]!.kill()
   await world.run(minute, allIn([twin]))
   t.match(membershipOf(twin), { nodeId: 2, member: 4 })

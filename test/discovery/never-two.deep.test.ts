@@ -65,11 +65,20 @@ class Storm {
     const slow = this.#below(3) * 0.1
     this.listed = listedMachines(this.world, count, { discoveryTimeoutMs: 5000 })
     for (let index = this.#below(3); index > 0; index--) {
-      this.world.machine({ address: `10.0.1.${index}:7001`, config: { nodeId: `outside-${index}`, discoveryEndpoints: this.listed.map(({ address }) => address) } })
+      this.world.machine({
+        address: `10.0.1.${index}:7001`,
+        config: { nodeId: `outside-${index}`, discoveryEndpoints: this.listed.map(({ address }) => address) }
+      })
     }
     this.world.network = {
-      delayMs: from => this.#chance.next() < (from === this.#slowest ? 0.7 : slow) && !this.#calm ? this.#below(3000) : 1 + this.#below(10),
-      loses: (from, to) => !this.#calm && (this.#chance.next() < lossy || (this.#cut !== undefined && this.#cut.includes(from.address) && this.#cut.includes(to)))
+      delayMs: from =>
+        this.#chance.next() < (from === this.#slowest ? 0.7 : slow) && !this.#calm
+          ? this.#below(3000)
+          : 1 + this.#below(10),
+      loses: (from, to) =>
+        !this.#calm &&
+        (this.#chance.next() < lossy ||
+          (this.#cut !== undefined && this.#cut.includes(from.address) && this.#cut.includes(to)))
     }
     this.world.check = () => this.#check()
   }
@@ -83,7 +92,9 @@ class Storm {
     await this.world.run(healMs, () => machines.every(({ process }) => process?.membership !== undefined))
     const stopped = machines.find(({ process }) => process === undefined)
     if (stopped !== undefined) throw new Error(`a broker gave up: ${stopped.lastError?.message}`)
-    if (this.#canWork() && !machines.every(({ process }) => process!.membership !== undefined)) throw new Error(`not all have joined:\n${this.world.lines.slice(-5).join('\n')}`)
+    if (this.#canWork() && !machines.every(({ process }) => process!.membership !== undefined)) {
+      throw new Error(`not all have joined:\n${this.world.lines.slice(-5).join('\n')}`)
+    }
   }
 
   /** Whether anybody may still be taken in: the cluster's voters are there, and those that do not know yet that they are will learn it. */
@@ -91,7 +102,9 @@ class Storm {
     const place = this.world.machines.map(placeOf).find(place => place !== undefined)
     if (place === undefined) return true
     const voters = this.#votersOf(place)
-    const folders = new Set(this.world.machines.map(machine => placeOf(machine)?.directoryId ?? machine.process?.directoryId))
+    const folders = new Set(
+      this.world.machines.map(machine => placeOf(machine)?.directoryId ?? machine.process?.directoryId)
+    )
     return [...voters].filter(folder => folders.has(folder)).length > voters.size >> 1
   }
 
@@ -107,24 +120,33 @@ class Storm {
       clusters.add(place.clusterId!)
       this.founded.add(place.clusterId!)
       const key = `${place.clusterId} ${place.member}`
-      if ((this.#claims.get(key) ?? place.directoryId) !== place.directoryId) throw new Error(`member ${place.member} is used by two folders`)
+      if ((this.#claims.get(key) ?? place.directoryId) !== place.directoryId) {
+        throw new Error(`member ${place.member} is used by two folders`)
+      }
       this.#claims.set(key, place.directoryId)
       const node = `${place.clusterId} ${place.nodeNumber}`
-      if ((this.#nodes.get(node) ?? machine.config.nodeId) !== machine.config.nodeId) throw new Error(`node ${place.nodeNumber} has two names`)
+      if ((this.#nodes.get(node) ?? machine.config.nodeId) !== machine.config.nodeId) {
+        throw new Error(`node ${place.nodeNumber} has two names`)
+      }
       this.#nodes.set(node, machine.config.nodeId)
       if (this.#places.get(machine) !== key) {
         this.#places.set(machine, key)
         this.#onPlace(machine)
       }
-      if (this.established === undefined && this.#holders(place) > this.#votersOf(place).size >> 1) this.established = place.clusterId
+      if (this.established === undefined && this.#holders(place) > this.#votersOf(place).size >> 1) {
+        this.established = place.clusterId
+      }
     }
     if (clusters.size > 1) throw new Error(`two clusters: ${[...clusters].join(', ')}`)
-    if (this.established !== undefined && clusters.size > 0 && !clusters.has(this.established)) throw new Error('another cluster in place of one that held data')
+    if (this.established !== undefined && clusters.size > 0 && !clusters.has(this.established)) {
+      throw new Error('another cluster in place of one that held data')
+    }
   }
 
   #holders (place: DirectoryIdentity, without?: Machine): number {
     const voters = this.#votersOf(place)
-    return this.world.machines.filter(machine => machine !== without && voters.has(placeOf(machine)?.directoryId ?? '')).length
+    return this.world.machines.filter(machine => machine !== without && voters.has(placeOf(machine)?.directoryId ?? ''))
+      .length
   }
 
   /** The moments after somebody got its place are those in which others are on their way: trouble comes there more often. */
@@ -164,7 +186,9 @@ class Storm {
 
   /** Once there may be data, no more disks are lost than a cluster survives. */
   #erase (machine: Machine, isBack = this.#chance.next() < 0.7): void {
-    const place = this.established === undefined ? undefined : this.world.machines.map(placeOf).find(place => place?.clusterId === this.established)
+    const place = this.established === undefined
+      ? undefined
+      : this.world.machines.map(placeOf).find(place => place?.clusterId === this.established)
     if (place !== undefined && this.#holders(place, machine) <= this.#votersOf(place).size >> 1) return
     machine.erase()
     this.#places.delete(machine)
@@ -196,6 +220,8 @@ t.test('never two clusters, never a member twice', { timeout: 60_000 + 1000 * se
     if (storm.established !== undefined) established++
   }
   t.pass(`${seeds.length} seeds`)
-  t.comment(`${established} with a majority, ${refounded} in which a first cluster was lost to erased disks before it had one`)
+  t.comment(
+    `${established} with a majority, ${refounded} in which a first cluster was lost to erased disks before it had one`
+  )
   if (only === undefined) t.ok(established > seeds.length / 2, 'most come to a cluster')
 })

@@ -34,11 +34,25 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
 
   const start = async (index: number): Promise<Found> => {
     const logger = keepLines(lines)
-    const calls: PeerCallsPort = new PeerCalls({ transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }), scheduler: nodeScheduler, logger })
-    const directory = await DataDirectory.open({ path: '/data', disk: new MemoryDisk(), chance: seededChance(index), lock: false })
+    const calls: PeerCallsPort = new PeerCalls({
+      transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }),
+      scheduler: nodeScheduler,
+      logger
+    })
+    const directory = await DataDirectory.open({
+      path: '/data',
+      disk: new MemoryDisk(),
+      chance: seededChance(index),
+      lock: false
+    })
     const port = ports[index]!
     const membership = await findMembership({
-      config: brokerConfig({ nodeId: `b${index}`, raftAddr: `127.0.0.1:${port}`, discoveryEndpoints: listed, discoveryTimeoutMs: 2000 }),
+      config: brokerConfig({
+        nodeId: `b${index}`,
+        raftAddr: `127.0.0.1:${port}`,
+        discoveryEndpoints: listed,
+        discoveryTimeoutMs: 2000
+      }),
       directory,
       calls,
       logger,
@@ -48,26 +62,48 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
       features: { min: 1, max: 1 }
     })
     const joined = joinedOf(directory.identity)!
-    const self = { nodeName: `b${index}`, directoryId: directory.identity.directoryId, address: { host: '127.0.0.1', port } }
+    const self = {
+      nodeName: `b${index}`,
+      directoryId: directory.identity.directoryId,
+      address: { host: '127.0.0.1', port }
+    }
     const answering = await calls.answer({ host: '127.0.0.1', port }, () => discoveredOf(joined, self))
     t.teardown(async () => await answering.close())
     return { membership, answering }
   }
 
   const first = start(0)
-  await until(() => lines.some(line => /^info waiting for 127\.0\.0\.1:\d+, 127\.0\.0\.1:\d+: not reachable yet \([^:]+\)$/.test(line)), 'it says what it waits for')
+  await until(
+    () =>
+      lines.some(line =>
+        /^info waiting for 127\.0\.0\.1:\d+, 127\.0\.0\.1:\d+: not reachable yet \([^:]+\)$/.test(line)
+      ),
+    'it says what it waits for'
+  )
   const found = await Promise.all([first, start(1), start(2)])
   t.equal(new Set(found.map(({ membership }) => membership.clusterId)).size, 1)
   const inOrder = listed.toSorted()
   t.same(found.map(({ membership }) => membership.member), listed.map(address => inOrder.indexOf(address) + 1))
 
-  await t.rejects(start(1), new RegExp(`another program listens on raft_addr 127\\.0\\.0\\.1:${ports[1]}`), 'two never share a port')
+  await t.rejects(
+    start(1),
+    new RegExp(`another program listens on raft_addr 127\\.0\\.0\\.1:${ports[1]}`),
+    'two never share a port'
+  )
 
   const fourth = start(3)
-  await until(() => lines.some(line => line.includes(`waiting for cluster ${found[0].membership.clusterId} to register this broker`)), 'it knows the cluster')
+  await until(
+    () =>
+      lines.some(line => line.includes(`waiting for cluster ${found[0].membership.clusterId} to register this broker`)),
+    'it knows the cluster'
+  )
   stopping.abort(new Error('stopped'))
   await t.rejects(fourth, /stopped/)
-  const again = await new PeerCalls({ transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }), scheduler: nodeScheduler, logger: keepLines([]) })
+  const again = await new PeerCalls({
+    transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }),
+    scheduler: nodeScheduler,
+    logger: keepLines([])
+  })
     .answer({ host: '127.0.0.1', port: ports[3]! }, () => ({}))
   await again.close()
   t.pass('its port is free again')
@@ -77,25 +113,33 @@ t.test('a member that looks for one of its own is heard by a broker that would f
   const port = await freePort()
   const member = await Broker.open(t, { member: 2, clusterId: 'earlier' })
   member.knowAddresses({ member: 1 as MemberId, nodeId: 1 as NodeId, host: '127.0.0.1', port })
-  const calls = new PeerCalls({ transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }), scheduler: nodeScheduler, logger: silentLogger })
+  const calls = new PeerCalls({
+    transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }),
+    scheduler: nodeScheduler,
+    logger: silentLogger
+  })
   const heard = Promise.withResolvers<void>()
-  await t.rejects(findMembership({
-    config: brokerConfig({ raftAddr: `127.0.0.1:${port}`, discoveryEndpoints: `127.0.0.1:${port}` }),
-    directory: await DataDirectory.open({ path: '/data', disk: new MemoryDisk(), chance: cryptoChance, lock: false }),
-    calls: {
-      discover: async (to, timeoutMs) => await calls.discover(to, timeoutMs),
-      join: async (to, request, timeoutMs) => await calls.join(to, request, timeoutMs),
-      answer: async (at, discovered, sought) => await calls.answer(at, discovered, clusterId => {
-        sought?.(clusterId)
-        if (sought !== undefined) heard.resolve()
-      })
-    },
-    logger: silentLogger,
-    signal: new AbortController().signal,
-    chance: cryptoChance,
-    client: { host: '127.0.0.1', port: 9092 },
-    features: { min: 1, max: 1 },
-    // As long as it takes on a busy machine.
-    sleep: async () => await heard.promise
-  }), /members of cluster earlier look for this broker/)
+  await t.rejects(
+    findMembership({
+      config: brokerConfig({ raftAddr: `127.0.0.1:${port}`, discoveryEndpoints: `127.0.0.1:${port}` }),
+      directory: await DataDirectory.open({ path: '/data', disk: new MemoryDisk(), chance: cryptoChance, lock: false }),
+      calls: {
+        discover: async (to, timeoutMs) => await calls.discover(to, timeoutMs),
+        join: async (to, request, timeoutMs) => await calls.join(to, request, timeoutMs),
+        answer: async (at, discovered, sought) =>
+          await calls.answer(at, discovered, clusterId => {
+            sought?.(clusterId)
+            if (sought !== undefined) heard.resolve()
+          })
+      },
+      logger: silentLogger,
+      signal: new AbortController().signal,
+      chance: cryptoChance,
+      client: { host: '127.0.0.1', port: 9092 },
+      features: { min: 1, max: 1 },
+      // As long as it takes on a busy machine.
+      sleep: async () => await heard.promise
+    }),
+    /members of cluster earlier look for this broker/
+  )
 })

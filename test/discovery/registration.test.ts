@@ -18,7 +18,9 @@ const keyOf = (member: number): string => `/ringmq/default/brokers/directory-${m
 /** A fake that answers in the next turns of the real event loop. */
 function promptEtcd (): FakeEtcd {
   const world = new World()
-  world.later = (_ms, run) => { setImmediate(run) }
+  world.later = (_ms, run) => {
+    setImmediate(run)
+  }
   return new FakeEtcd(world)
 }
 
@@ -49,7 +51,14 @@ function register (t: Test, etcd: FakeEtcd | EtcdClient, self: BrokerRecord): Me
       self,
       founder: brokerRecord(1, self.clusterId),
       logger: keepLines(lines),
-      metrics: { registered: yes => { member.registered = yes }, failed: () => { member.failures++ } },
+      metrics: {
+        registered: yes => {
+          member.registered = yes
+        },
+        failed: () => {
+          member.failures++
+        }
+      },
       roundMs: 5,
       onPeers: peers => heard.push([...peers])
     })
@@ -127,8 +136,17 @@ t.test('etcd goes and comes back, with or without its data', async t => {
   etcd.keys.clear()
   etcd.leases.clear()
   etcd.down = false
-  await until(() => one.registered && two.registered && etcd.keys.has(clusterKey) && etcd.keys.has(keyOf(1)) && etcd.keys.has(keyOf(2)), 'all is there again')
-  t.match(JSON.parse(etcd.keys.get(clusterKey)!.value), { clusterId: 'cluster-1', directoryId: 'directory-1' }, 'the founder is still the founder, whoever wrote it')
+  await until(
+    () =>
+      one.registered && two.registered && etcd.keys.has(clusterKey) && etcd.keys.has(keyOf(1)) &&
+      etcd.keys.has(keyOf(2)),
+    'all is there again'
+  )
+  t.match(
+    JSON.parse(etcd.keys.get(clusterKey)!.value),
+    { clusterId: 'cluster-1', directoryId: 'directory-1' },
+    'the founder is still the founder, whoever wrote it'
+  )
   t.equal(one.lines.filter(line => line === 'info registered in etcd').length, 2)
 })
 

@@ -9,30 +9,68 @@ import { discoveredOf } from '../../src/discovery/membership.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const request = { name: 'b2', directoryId: 'd2', host: 'h', port: 9092, raftHost: '10.0.0.2', raftPort: 7001, rack: null, features: { min: 1, max: 1 } }
+const request = {
+  name: 'b2',
+  directoryId: 'd2',
+  host: 'h',
+  port: 9092,
+  raftHost: '10.0.0.2',
+  raftPort: 7001,
+  rack: null,
+  features: { min: 1, max: 1 }
+}
 
 /** Member 2 of cluster `ours` asks those that were peers, whose addresses are of these clusters now. */
-async function ask (clusters: Readonly<Record<string, string>>): Promise<CameBack & { readonly asked: readonly string[] }> {
+async function ask (
+  clusters: Readonly<Record<string, string>>
+): Promise<CameBack & { readonly asked: readonly string[] }> {
   const asked: string[] = []
-  const back = await comeBack({
-    config: brokerConfig(),
-    membership: { clusterId: 'ours', member: 2 as MemberId },
-    request,
-    calls: {
-      discover: async address => discoveredOf({ clusterId: clusters[address.host]!, nodeId: 1 as NodeId, member: 1 as MemberId, founders: [], peers: [] }, { nodeName: 'b1', directoryId: 'd1', address }),
-      join: async ({ host }) => {
-        asked.push(host)
-        return clusters[host] === 'ours'
-          ? { kind: 'joined', errorCode: 0, clusterId: 'ours', nodeId: 2, member: 2, peers: [{ member: 1, nodeId: 1, host, port: 7001 }] }
-          : { kind: 'joined', errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'too old for this cluster' }
-      },
-      answer: async () => ({ close: async () => {} })
-    }
-  }, Object.keys(clusters).map((host, index) => ({ member: index + 5 as MemberId, nodeId: index + 5 as NodeId, host, port: 7001 })))
+  const back = await comeBack(
+    {
+      config: brokerConfig(),
+      membership: { clusterId: 'ours', member: 2 as MemberId },
+      request,
+      calls: {
+        discover: async address =>
+          discoveredOf(
+            { clusterId: clusters[address.host]!, nodeId: 1 as NodeId, member: 1 as MemberId, founders: [], peers: [] },
+            { nodeName: 'b1', directoryId: 'd1', address }
+          ),
+        join: async ({ host }) => {
+          asked.push(host)
+          return clusters[host] === 'ours'
+            ? {
+              kind: 'joined',
+              errorCode: 0,
+              clusterId: 'ours',
+              nodeId: 2,
+              member: 2,
+              peers: [{ member: 1, nodeId: 1, host, port: 7001 }]
+            }
+            : { kind: 'joined', errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'too old for this cluster' }
+        },
+        answer: async () => ({ close: async () => {} })
+      }
+    },
+    Object.keys(clusters).map((host, index) => ({
+      member: index + 5 as MemberId,
+      nodeId: index + 5 as NodeId,
+      host,
+      port: 7001
+    }))
+  )
   return { ...back, asked }
 }
 
 t.test('an address that another cluster has by now is not asked for a place: it could give one', async t => {
-  t.same(await ask({ '10.0.0.1': 'ours', '10.0.0.3': 'another' }), { asked: ['10.0.0.1'], peers: [{ member: 1, nodeId: 1, host: '10.0.0.1', port: 7001 }], refusal: undefined })
-  t.same(await ask({ '10.0.0.3': 'another' }), { asked: [], peers: [], refusal: undefined }, 'and its refusal says nothing about the place here')
+  t.same(await ask({ '10.0.0.1': 'ours', '10.0.0.3': 'another' }), {
+    asked: ['10.0.0.1'],
+    peers: [{ member: 1, nodeId: 1, host: '10.0.0.1', port: 7001 }],
+    refusal: undefined
+  })
+  t.same(
+    await ask({ '10.0.0.3': 'another' }),
+    { asked: [], peers: [], refusal: undefined },
+    'and its refusal says nothing about the place here'
+  )
 })

@@ -22,12 +22,16 @@ const eventsMax = 200_000
 /** Longest time between two tries of a member to reach another one. */
 const seekMsMax = 2000
 
-interface Planned { readonly at: number, readonly order: number, readonly run: () => void }
+interface Planned {
+  readonly at: number
+  readonly order: number
+  readonly run: () => void
+}
 
 export interface Network {
   /** One way, from address to address. */
-  delayMs (from: string, to: string): number
-  loses (from: Machine, to: string): boolean
+  delayMs(from: string, to: string): number
+  loses(from: Machine, to: string): boolean
 }
 
 /** What a cluster's controller knows. */
@@ -75,7 +79,7 @@ export class World {
   /** Lets time pass until `until` holds, or so much has passed. */
   async run (ms: number, until: () => boolean = () => false): Promise<void> {
     const end = this.now + ms
-    for (let left = eventsMax; ; left--) {
+    for (let left = eventsMax;; left--) {
       await new Promise(resolve => setImmediate(resolve))
       this.check()
       const next = this.#planned[0]
@@ -95,13 +99,19 @@ export class World {
 
   /** The cluster of which a member is expected at an address, by others that run. */
   soughtAt (address: string): string | undefined {
-    const clusters = this.machines.filter(machine => machine.address !== address).map(({ process }) => process?.membership?.clusterId)
-    return clusters.find(clusterId => [...this.tables.get(clusterId ?? '')?.addresses.values() ?? []].some(at => formatAddress(at) === address))
+    const clusters = this.machines.filter(machine => machine.address !== address).map(({ process }) =>
+      process?.membership?.clusterId
+    )
+    return clusters.find(clusterId =>
+      [...this.tables.get(clusterId ?? '')?.addresses.values() ?? []].some(at => formatAddress(at) === address)
+    )
   }
 
   /** The cluster's voters that run, and so could make a decision. */
   hasQuorum ({ clusterId, voters }: Table): boolean {
-    const running = this.machines.filter(({ process }) => process?.membership?.clusterId === clusterId && voters.has(process.directoryId!))
+    const running = this.machines.filter(({ process }) =>
+      process?.membership?.clusterId === clusterId && voters.has(process.directoryId!)
+    )
     return running.length > voters.size >> 1
   }
 
@@ -109,11 +119,25 @@ export class World {
   register (clusterId: string, request: unknown): object {
     const { name, directoryId, raftHost, raftPort } = readJoinRequest(request)
     const table = this.tables.get(clusterId)!
-    const refused = (errorCode: number, errorMessage: string): object => ({ kind: 'joined', errorCode, errorMessage, clusterId: '', nodeId: -1, member: 0, initialVoters: [], peers: [] })
+    const refused = (errorCode: number, errorMessage: string): object => ({
+      kind: 'joined',
+      errorCode,
+      errorMessage,
+      clusterId: '',
+      nodeId: -1,
+      member: 0,
+      initialVoters: [],
+      peers: []
+    })
     if (!this.hasQuorum(table)) return refused(ErrorCode.NOT_CONTROLLER, 'no leader')
     if (this.refuses) return refused(ErrorCode.UNSUPPORTED_VERSION, 'too old')
-    const rival = this.machines.find(({ process }) => process?.membership?.clusterId === clusterId && process.config.nodeId === name && process.directoryId !== directoryId)
-    if (rival !== undefined) return refused(ErrorCode.DUPLICATE_RESOURCE, `node_id ${name} is used by another broker that runs`)
+    const rival = this.machines.find(({ process }) =>
+      process?.membership?.clusterId === clusterId && process.config.nodeId === name &&
+      process.directoryId !== directoryId
+    )
+    if (rival !== undefined) {
+      return refused(ErrorCode.DUPLICATE_RESOURCE, `node_id ${name} is used by another broker that runs`)
+    }
     const nodeId = table.nodes.get(name) ?? table.nodes.size + 1
     table.nodes.set(name, nodeId)
     const member = table.members.get(directoryId) ?? table.members.size + 1
@@ -127,7 +151,16 @@ export class World {
     }
     table.addresses.set(member, { nodeId, host: raftHost, port: raftPort })
     const peers = [...table.addresses].map(([member, address]) => ({ member, ...address }))
-    return { kind: 'joined', errorCode: 0, errorMessage: null, clusterId, nodeId, member, initialVoters: table.founders.map(({ member }) => member), peers }
+    return {
+      kind: 'joined',
+      errorCode: 0,
+      errorMessage: null,
+      clusterId,
+      nodeId,
+      member,
+      initialVoters: table.founders.map(({ member }) => member),
+      peers
+    }
   }
 
   /** A member runs: its cluster's controller may begin with it. */
@@ -190,7 +223,11 @@ export class Machine {
 
   #newDisk (): FaultyDisk {
     const { world } = this
-    return new FaultyDisk({ chance: world.chance, schedule: (delayMs, work) => world.later(delayMs, work), delayMs: () => world.chance.next() * 3 })
+    return new FaultyDisk({
+      chance: world.chance,
+      schedule: (delayMs, work) => world.later(delayMs, work),
+      delayMs: () => world.chance.next() * 3
+    })
   }
 }
 
@@ -222,7 +259,12 @@ export class Process implements PeerCalls {
     }
     const logger = { info: say('info'), warn: say('warn'), error: say('error') } as unknown as Logger
     try {
-      const directory = await DataDirectory.open({ path: '/data', disk: machine.disk, chance: world.chance, lock: false })
+      const directory = await DataDirectory.open({
+        path: '/data',
+        disk: machine.disk,
+        chance: world.chance,
+        lock: false
+      })
       this.directoryId = directory.identity.directoryId
       const membership = await findMembership({
         config: this.config,
@@ -241,7 +283,17 @@ export class Process implements PeerCalls {
       this.membership = membership
       world.begin(membership)
       const addresses = raftAddresses(this.config)
-      if (addresses !== undefined) this.#listen(formatAddress(addresses.bind), () => discoveredOf(joined!, { nodeName: this.config.nodeId, directoryId: directory.identity.directoryId, address: addresses.address }))
+      if (addresses !== undefined) {
+        this.#listen(
+          formatAddress(addresses.bind),
+          () =>
+            discoveredOf(joined!, {
+              nodeName: this.config.nodeId,
+              directoryId: directory.identity.directoryId,
+              address: addresses.address
+            })
+        )
+      }
       return membership
     } catch (error) {
       this.error = error as Error
@@ -254,7 +306,11 @@ export class Process implements PeerCalls {
   /** A promise that a dead process never hears of. */
   #promise<T> (start: (resolve: (value: T) => void, reject: (error: Error) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
-      start(value => { if (!this.dead) resolve(value) }, error => { if (!this.dead) reject(error) })
+      start(value => {
+        if (!this.dead) resolve(value)
+      }, error => {
+        if (!this.dead) reject(error)
+      })
     })
   }
 
@@ -271,7 +327,11 @@ export class Process implements PeerCalls {
     this.#answer = answer
   }
 
-  async answer (at: HostPort, answer: () => Discovered, sought: (clusterId: string) => void = () => {}): ReturnType<PeerCalls['answer']> {
+  async answer (
+    at: HostPort,
+    answer: () => Discovered,
+    sought: (clusterId: string) => void = () => {}
+  ): ReturnType<PeerCalls['answer']> {
     this.#listen(formatAddress(at), answer)
     const { address, world } = this.machine
     world.later(seekMsMax, () => {
@@ -293,7 +353,11 @@ export class Process implements PeerCalls {
   async join (to: HostPort, request: object, timeoutMs: number): Promise<unknown> {
     const { world } = this.machine
     const sent = decode(encode(request))
-    return await this.#call(to, timeoutMs, ({ membership }) => membership === undefined ? undefined : world.register(membership.clusterId, sent))
+    return await this.#call(
+      to,
+      timeoutMs,
+      ({ membership }) => membership === undefined ? undefined : world.register(membership.clusterId, sent)
+    )
   }
 
   /** The question travels, is answered by whoever is there then, and the answer travels, whether or not who gave it is still there. */
@@ -309,7 +373,10 @@ export class Process implements PeerCalls {
         const answer = process === undefined ? undefined : ask(process)
         if (process !== undefined && world.network.loses(process.machine, machine.address)) return
         const bytes = answer === undefined ? undefined : encode(answer)
-        world.later(world.network.delayMs(address, machine.address), () => bytes === undefined ? reject(new Error('connection refused')) : resolve(decode(bytes)))
+        world.later(
+          world.network.delayMs(address, machine.address),
+          () => bytes === undefined ? reject(new Error('connection refused')) : resolve(decode(bytes))
+        )
       })
     })
   }

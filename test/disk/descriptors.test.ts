@@ -82,7 +82,9 @@ t.test('hard states: whatever of a rewrite fails, each file is closed once, and 
 t.test('hard states: a start that fails leaves no file open, as it is tried again for days', async t => {
   const disk = new CountingDisk()
   const store = await HardStateStore.open(disk, '/meta')
-  await new Promise(resolve => { store.save('t-0', { term: 1 as Term, vote: 1 }, resolve) })
+  await new Promise(resolve => {
+    store.save('t-0', { term: 1 as Term, vote: 1 }, resolve)
+  })
   await store.close()
   let moment = 0
   for (let done = false; !done && moment < 100;) {

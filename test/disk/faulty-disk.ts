@@ -12,7 +12,16 @@ import type { Disk, DiskDone, DiskFile, FileStat } from '../../src/disk/disk.ts'
 import { FileTree, isIn, movedPath } from '../../src/disk/file-tree.ts'
 import { FaultyFile } from './faulty-file.ts'
 
-export type DiskOperation = 'open' | 'write' | 'read' | 'sync' | 'truncate' | 'rename' | 'remove' | 'sync-folder' | 'look'
+export type DiskOperation =
+  'open' |
+  'write' |
+  'read' |
+  'sync' |
+  'truncate' |
+  'rename' |
+  'remove' |
+  'sync-folder' |
+  'look'
 
 export interface FaultyDiskOptions {
   /** Allows {@link FaultyDisk.crash} and {@link FaultyDisk.kill}; without it nothing beyond the files is kept. */
@@ -33,9 +42,9 @@ interface InFlightWrite {
 /** `path` is what the change happens to: its folder's sync makes it durable. */
 type NameChange =
   /** A file; undefined: the name goes. */
-  | { readonly kind: 'name', readonly path: string, readonly file: FaultyFile | undefined }
-  | { readonly kind: 'folder-moved', readonly path: string, readonly from: string }
-  | { readonly kind: 'folder-gone', readonly path: string }
+  { readonly kind: 'name', readonly path: string, readonly file: FaultyFile | undefined } |
+  { readonly kind: 'folder-moved', readonly path: string, readonly from: string } |
+  { readonly kind: 'folder-gone', readonly path: string }
 
 function failure (code: string, path: string): Error {
   return Object.assign(new Error(`${code}: ${path}`), { code })
@@ -159,8 +168,16 @@ export class FaultyDisk implements Disk {
       }
       applyName(this.#durableNames, change)
       // What happened inside a folder before it was moved or removed goes with it.
-      if (change.kind === 'folder-moved') pending.splice(0, pending.length, ...pending.map(inside => ({ ...inside, path: movedPath(inside.path, change.from, change.path) })))
-      if (change.kind === 'folder-gone') pending.splice(0, pending.length, ...pending.filter(inside => !isIn(inside.path, change.path)))
+      if (change.kind === 'folder-moved') {
+        pending.splice(
+          0,
+          pending.length,
+          ...pending.map(inside => ({ ...inside, path: movedPath(inside.path, change.from, change.path) }))
+        )
+      }
+      if (change.kind === 'folder-gone') {
+        pending.splice(0, pending.length, ...pending.filter(inside => !isIn(inside.path, change.path)))
+      }
     }
     this.#nameChanges = pending
   }
@@ -197,7 +214,9 @@ export class FaultyDisk implements Disk {
     await this.#turn('remove', path)
     if (!this.#names.hasFolder(path)) return
     // File after file: a crash may find some of them.
-    for (const [name] of this.#names.entries()) if (isIn(name, path)) this.#setName({ kind: 'name', path: name, file: undefined })
+    for (const [name] of this.#names.entries()) {
+      if (isIn(name, path)) this.#setName({ kind: 'name', path: name, file: undefined })
+    }
     this.#setName({ kind: 'folder-gone', path })
   }
 

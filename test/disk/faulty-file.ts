@@ -74,7 +74,9 @@ export class FaultyFile {
       if (fate < 0.7 || 'size' in change) apply(this.#durable!, change)
       else {
         for (let at = 0; at < change.bytes.length; at += sectorBytes) {
-          if (chance.next() < 0.5) this.#durable!.write(change.bytes.subarray(at, at + sectorBytes), change.position + at)
+          if (chance.next() < 0.5) {
+            this.#durable!.write(change.bytes.subarray(at, at + sectorBytes), change.position + at)
+          }
         }
       }
     }

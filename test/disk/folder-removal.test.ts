@@ -25,7 +25,12 @@ async function makeLog (disk: Disk, topics: string): Promise<string> {
 }
 
 t.test('a log that was removed stays removed, and can be made anew', async t => {
-  for (const [name, disk, topics] of [['memory', new MemoryDisk(), '/topics'], ['real', new RealDisk(), t.testdir()]] as const) {
+  for (
+    const [name, disk, topics] of [
+      ['memory', new MemoryDisk(), '/topics'],
+      ['real', new RealDisk(), t.testdir()]
+    ] as const
+  ) {
     for (let round = 0; round < 2; round++) {
       const directory = await makeLog(disk, topics)
       t.same(await disk.list(directory), segments, name)

@@ -12,9 +12,17 @@ const seeds = 50
 
 /** A process that is killed while its vote in term 5 is on its way: the operation `held` never ends. */
 async function killedWhile (held: DiskOperation, seed: number): Promise<FaultyDisk> {
-  const disk = new FaultyDisk({ chance: seededChance(seed), schedule: (delayMs, work) => { if (delayMs === 0) queueMicrotask(work) } })
+  const disk = new FaultyDisk({
+    chance: seededChance(seed),
+    schedule: (delayMs, work) => {
+      if (delayMs === 0) queueMicrotask(work)
+    }
+  })
   const store = await HardStateStore.open(disk, '/meta')
-  const save = (term: number): Promise<Error | undefined> => new Promise(resolve => { store.save('g-0', { term: term as Term, vote: 7 }, resolve) })
+  const save = (term: number): Promise<Error | undefined> =>
+    new Promise(resolve => {
+      store.save('g-0', { term: term as Term, vote: 7 }, resolve)
+    })
   await save(4)
   if (held === 'sync-folder') {
     // After a failure the file is replaced by a new one: its name is what may be lost.

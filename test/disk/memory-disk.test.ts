@@ -7,7 +7,9 @@ import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 /** Does something of everything below `root`, and returns what it saw. */
 async function seen (disk: Disk, root: string): Promise<unknown[]> {
   const results: unknown[] = []
-  const see = async (result: Promise<unknown>): Promise<void> => { results.push(await result.catch(errorCode)) }
+  const see = async (result: Promise<unknown>): Promise<void> => {
+    results.push(await result.catch(errorCode))
+  }
   const folder = join(root, 'a')
   const path = join(folder, 'one')
   await disk.makeFolder(folder)

@@ -65,7 +65,9 @@ t.test('short of descriptors a file has one, and its writes are synced all the s
   const file = await disk.open(join(root, 'short'), 'write')
   await writeAt(file, [Buffer.from('one ')], 0, true)
   await writeAt(file, [Buffer.from('two'), Buffer.from('!')], 4, true)
-  if (process.platform === 'linux') t.equal(fs.readdirSync('/proc/self/fd').filter(fd => linkOf(fd).endsWith('/short')).length, 1)
+  if (process.platform === 'linux') {
+    t.equal(fs.readdirSync('/proc/self/fd').filter(fd => linkOf(fd).endsWith('/short')).length, 1)
+  }
   await file.close()
   t.equal(fs.readFileSync(join(root, 'short'), 'utf8'), 'one two!')
 })
@@ -123,7 +125,9 @@ t.test('hard states: grouped, durable, compacted', async t => {
     store.save(group, { term: term as Term, vote }, error => error === undefined ? resolve() : reject(error))
   })
   await Promise.all(Array.from({ length: 1000 }, (_, i) => save(`t-${i}`, 1, -1)))
-  for (let round = 2; round < 12; round++) await Promise.all(Array.from({ length: 1000 }, (_, i) => save(`t-${i}`, round, i)))
+  for (let round = 2; round < 12; round++) {
+    await Promise.all(Array.from({ length: 1000 }, (_, i) => save(`t-${i}`, round, i)))
+  }
   await store.close()
   const size = fs.statSync(join(folder, 'hard-state')).size
   t.ok(size < 6 * 1000 * 22, `compacted: ${size}`)
@@ -145,7 +149,14 @@ t.test('a data folder has one holder, keeps its identity and knows how it was le
   await first.identify('cluster', 7)
   await first.close(false)
   const second = await DataDirectory.open(options)
-  t.same(second.identity, { directoryId: first.identity.directoryId, clusterId: 'cluster', nodeNumber: 7, member: 7, founders: [], peers: [] })
+  t.same(second.identity, {
+    directoryId: first.identity.directoryId,
+    clusterId: 'cluster',
+    nodeNumber: 7,
+    member: 7,
+    founders: [],
+    peers: []
+  })
   t.equal(second.cleanStop, false)
   if (process.platform === 'linux') t.equal(second.sameBoot, true)
   await second.fillReserve()
@@ -182,11 +193,19 @@ t.test('the reserve leaves three quarters of what is free, and grows when there 
     t.equal(filled, size === 16 << 20)
     return size >> 20
   }
-  t.same([await sizeWith(3), await sizeWith(14), await sizeWith(11), await sizeWith(1000), await sizeWith(0)], [0, 3, 3, 16, 16])
+  t.same(
+    [await sizeWith(3), await sizeWith(14), await sizeWith(11), await sizeWith(1000), await sizeWith(0)],
+    [0, 3, 3, 16, 16]
+  )
 })
 
 t.test('a reserve that a kill left half written is filled to its full size', async t => {
-  const directory = await DataDirectory.open({ path: join(root, 'half'), disk: new RealDisk(), chance: cryptoChance, lock: false })
+  const directory = await DataDirectory.open({
+    path: join(root, 'half'),
+    disk: new RealDisk(),
+    chance: cryptoChance,
+    lock: false
+  })
   fs.writeFileSync(join(directory.metaFolder, 'reserve'), new Uint8Array(5000))
   t.equal(await directory.fillReserve(), true)
   t.equal(fs.statSync(join(directory.metaFolder, 'reserve')).size, 16 << 20)
@@ -195,7 +214,8 @@ t.test('a reserve that a kill left half written is filled to its full size', asy
 t.test('a start on a full disk uses the reserve', async t => {
   const disk = new FaultyDisk()
   disk.capacity = 16 << 20
-  const open = async (): Promise<DataDirectory> => await DataDirectory.open({ path: '/data', disk, chance: cryptoChance, lock: false })
+  const open = async (): Promise<DataDirectory> =>
+    await DataDirectory.open({ path: '/data', disk, chance: cryptoChance, lock: false })
   const first = await open()
   await first.fillReserve()
   await first.close(true)
@@ -217,7 +237,8 @@ t.test('a folder that is gone from its path is unlocked all the same', async () 
 t.test('a data folder notices that it was removed, emptied or replaced', async t => {
   const disk = new RealDisk()
   const path = join(root, 'removed', 'data')
-  const open = async (): Promise<DataDirectory> => await DataDirectory.open({ path, disk, chance: cryptoChance, lock: false })
+  const open = async (): Promise<DataDirectory> =>
+    await DataDirectory.open({ path, disk, chance: cryptoChance, lock: false })
   const directory = await open()
   t.equal(await directory.isThere(), true)
   fs.renameSync(path, `${path}.old`)
@@ -229,9 +250,14 @@ t.test('a data folder notices that it was removed, emptied or replaced', async t
   t.equal(await replacement.isThere(), false)
 })
 
-t.test('a folder in which nothing can be made is refused at once, and says why', { skip: process.platform !== 'linux' && 'there is no /proc' }, async t => {
-  const open = async (path: string): Promise<DataDirectory> => await DataDirectory.open({ path, disk: new RealDisk(), chance: cryptoChance, lock: true })
-  await t.rejects(open('/proc/ringmq/data'), { message: 'data_dir /proc/ringmq/data cannot be used: no folder can be made there' })
+t.test('a folder in which nothing can be made is refused at once, and says why', {
+  skip: process.platform !== 'linux' && 'there is no /proc'
+}, async t => {
+  const open = async (path: string): Promise<DataDirectory> =>
+    await DataDirectory.open({ path, disk: new RealDisk(), chance: cryptoChance, lock: true })
+  await t.rejects(open('/proc/ringmq/data'), {
+    message: 'data_dir /proc/ringmq/data cannot be used: no folder can be made there'
+  })
   fs.writeFileSync(join(root, 'file'), '')
   await t.rejects(open(join(root, 'file', 'data')), /a file is in its way/)
 })
@@ -246,7 +272,9 @@ t.test('a lock ends with a killed holder, however long the path', async t => {
       await DataDirectory.open({ path: ${JSON.stringify(one)}, disk: new RealDisk(), chance: cryptoChance, lock: true })
       console.log('locked')
       setInterval(() => {}, 1000)`
-    const child = spawn(process.execPath, ['--input-type=module', '-e', source], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const child = spawn(process.execPath, ['--input-type=module', '-e', source], {
+      stdio: ['ignore', 'pipe', 'inherit']
+    })
     await new Promise(resolve => child.stdout.once('data', resolve))
     const options = { path: one, disk: new RealDisk(), chance: cryptoChance, lock: true }
     await t.rejects(DataDirectory.open(options), FolderLockedError)
@@ -259,7 +287,8 @@ t.test('a lock ends with a killed holder, however long the path', async t => {
 
 t.test('a data folder remembers that the machine stopped, until a stop in order', async t => {
   const disk = new FaultyDisk()
-  const open = async (bootId: string): Promise<DataDirectory> => await DataDirectory.open({ path: '/data', disk, chance: cryptoChance, lock: false, bootId })
+  const open = async (bootId: string): Promise<DataDirectory> =>
+    await DataDirectory.open({ path: '/data', disk, chance: cryptoChance, lock: false, bootId })
   const doubts = ({ cleanStop, sameBoot }: DataDirectory): boolean => !cleanStop && !sameBoot
   const first = await open('one')
   t.notOk(doubts(first))

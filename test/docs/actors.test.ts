@@ -6,10 +6,13 @@ import t from 'tap'
 process.chdir(join(import.meta.dirname, '../..'))
 
 const declaration = /readonly kind: '([a-z-]+)'/g
-const kindsIn = (path: string): string[] => [...readFileSync(path, 'utf8').matchAll(declaration)].map(match => match[1]!)
+const kindsIn = (path: string): string[] =>
+  [...readFileSync(path, 'utf8').matchAll(declaration)].map(match => match[1]!)
 
 /** First cells of table rows that hold one kind. */
-const documented = new Set([...readFileSync('docs/internals/actors.md', 'utf8').matchAll(/^\| `([a-z-]+)` \|/gm)].map(match => match[1]!))
+const documented = new Set(
+  [...readFileSync('docs/internals/actors.md', 'utf8').matchAll(/^\| `([a-z-]+)` \|/gm)].map(match => match[1]!)
+)
 
 t.test('every message of an actor has its row', async t => {
   const files = globSync(['src/actors/*/messages.ts', 'src/replica/*-messages.ts']).sort()

@@ -12,7 +12,8 @@ const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^`
 function anchorsOf (page: string): Set<string> {
   const anchors = new Set<string>()
   for (const [, heading] of proseOf(page).matchAll(/^#+ (.*)$/gm)) {
-    const name = heading!.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase().replace(/[^\p{L}\p{N}_\- ]/gu, '').replaceAll(' ', '-')
+    const name = heading!.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase().replace(/[^\p{L}\p{N}_\- ]/gu, '')
+      .replaceAll(' ', '-')
     let anchor = name
     for (let count = 1; anchors.has(anchor); count++) anchor = `${name}-${count}`
     anchors.add(anchor)
@@ -30,7 +31,9 @@ t.test('every link leads somewhere', async t => {
       const found = path === '' ? page : posix.join(posix.dirname(page), path)
       links++
       if (!existsSync(found)) t.fail(`${page} links to ${target}, which is not there`)
-      else if (anchor !== undefined && anchors.get(found)?.has(anchor) === false) t.fail(`${page} links to ${target}, and ${found} has no such heading`)
+      else if (anchor !== undefined && anchors.get(found)?.has(anchor) === false) {
+        t.fail(`${page} links to ${target}, and ${found} has no such heading`)
+      }
     }
   }
   t.ok(links > 100)

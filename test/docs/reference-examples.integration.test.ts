@@ -46,7 +46,11 @@ function errorsIn (t: Test, files: Readonly<Record<string, string>>): string {
       include: ['*.ts']
     })
   })
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['node_modules/typescript-native/bin/tsc', '-p', directory], { encoding: 'utf8' })
+  const { status, stdout, stderr } = spawnSync(process.execPath, [
+    'node_modules/typescript-native/bin/tsc',
+    '-p',
+    directory
+  ], { encoding: 'utf8' })
   return status === 0 ? stdout : `${stdout}${stderr}` || `status ${status}`
 }
 
@@ -58,7 +62,8 @@ t.test('every example compiles', async t => {
     // Those that programs make themselves are among the surroundings, or the example makes one.
     const isGiven = !calls.some(({ title }) => title.startsWith('new ') || title.startsWith(`${name}(`))
     const parameter = isGiven ? `${own}: import('${root}/${modules[module as keyof typeof modules]}').${name}` : ''
-    const texts = [doc, ...calls.map(call => call.doc)].flatMap(({ tags }) => tags).filter(([tag]) => tag === 'example').map(([, text]) => text)
+    const texts = [doc, ...calls.map(call => call.doc)].flatMap(({ tags }) => tags).filter(([tag]) => tag === 'example')
+      .map(([, text]) => text)
     return texts.map(text => `async (${parameter}) => {{\n${text}\n}}`)
   })
   types.close()
@@ -67,7 +72,10 @@ t.test('every example compiles', async t => {
 })
 
 t.test('the examples about tracing compile', async t => {
-  const examples = Array.from(readFileSync('docs/guides/tracing.md', 'utf8').matchAll(/^```ts\n([^]*?)^```/gm), ([, text]) => text!)
+  const examples = Array.from(
+    readFileSync('docs/guides/tracing.md', 'utf8').matchAll(/^```ts\n([^]*?)^```/gm),
+    ([, text]) => text!
+  )
   t.ok(examples.length >= 3)
   const around = `
 declare const consumer: import('ringmq').Consumer, histogram: { observe (labels: object, value: number): void }

@@ -28,7 +28,8 @@ const expected: Readonly<Record<string, RegExp>> = {
   'jobs-retry.mjs': /^(attempt [123]: no connection\n){3}online again\nsent to anna\n$/,
   'ordered.mjs': /^order-1: created, paid, shipped\norder-2: created, paid, shipped\n$/,
   'outbox.mjs': /^a lamp was ordered\na book was ordered\na chair was ordered\n$/,
-  'retries.mjs': /^(?=[\s\S]*sent: a lamp for anna\n)(?=[\s\S]*sent: a lamp for ben\n)[\s\S]*attempt 1 for nobody failed\n[\s\S]*attempt 3 for nobody failed\ngave up nobody after 3 attempts: Error: unknown address\nsent: a lamp for nobody\n$/,
+  'retries.mjs':
+    /^(?=[\s\S]*sent: a lamp for anna\n)(?=[\s\S]*sent: a lamp for ben\n)[\s\S]*attempt 1 for nobody failed\n[\s\S]*attempt 3 for nobody failed\ngave up nobody after 3 attempts: Error: unknown address\nsent: a lamp for nobody\n$/,
   'tracing.mjs': /^checkout\n {2}send purchases\n {4}process purchases\n {6}send parcels\n$/,
   'transactions.mjs': /^lamp commit\nunicorn rollback\nbook unknown\nasked about book\nthe book was sent\n$/
 }
@@ -41,7 +42,11 @@ const source = (file: string): string => withSources(readFileSync(join(root, 'ex
 const folder = t.testdir(Object.fromEntries(files.map(file => [basename(file), source(basename(file))])))
 for (const [name, output] of Object.entries(expected)) {
   t.test(name, { skip: name === 'jobs-redis.mjs' && (withoutRedis ?? false) }, async t => {
-    const { stdout } = await promisify(execFile)(process.execPath, [join(folder, name)], { cwd: folder, env: { ...process.env, NODE_OPTIONS: '', RINGMQ_BROKER: broker.address, REDIS_URL: redis?.url }, timeout: 300_000 })
+    const { stdout } = await promisify(execFile)(process.execPath, [join(folder, name)], {
+      cwd: folder,
+      env: { ...process.env, NODE_OPTIONS: '', RINGMQ_BROKER: broker.address, REDIS_URL: redis?.url },
+      timeout: 300_000
+    })
     t.match(stdout, output)
   })
 }

@@ -27,14 +27,18 @@ async function start (t: Test): Promise<Subject> {
     return storage
   }
   const observer = await connect()
-  const isOverdue = async (topic: string): Promise<boolean> => (await observer.first(topic, 'reserved', 1))[0]?.remainingMs === 0
+  const isOverdue = async (topic: string): Promise<boolean> =>
+    (await observer.first(topic, 'reserved', 1))[0]?.remainingMs === 0
   return {
     connect,
     advance: async ms => {
       aheadMs += ms
       await broker.clock.advance(ms)
       const topics = [...(await observer.counts()).keys()]
-      await until(async () => !(await Promise.all(topics.map(isOverdue))).includes(true), 'reservations whose time is over have ended')
+      await until(
+        async () => !(await Promise.all(topics.map(isOverdue))).includes(true),
+        'reservations whose time is over have ended'
+      )
     },
     putBack: async () => {},
     isPersistent: true
@@ -45,7 +49,12 @@ conformance(t, start, 8)
 
 async function startQueues (t: Test, count: number): Promise<{ queues: JobQueue[], broker: Broker }> {
   const broker = await openBroker(t, { clock: 'manual' })
-  const queues = await Promise.all(Array.from({ length: count }, async () => await new JobQueue({ storage: new BrokerStorage({ brokers: [broker.address] }) }).start()))
+  const queues = await Promise.all(
+    Array.from(
+      { length: count },
+      async () => await new JobQueue({ storage: new BrokerStorage({ brokers: [broker.address] }) }).start()
+    )
+  )
   t.teardown(async () => await Promise.all(queues.map(async queue => await queue.stop({ timeout: 0 }))))
   return { queues, broker }
 }
@@ -61,7 +70,12 @@ t.test('workers of several programs wait, and each job goes to one of them', asy
   }
   const working = queues.flatMap(queue => [work(queue, ['a']), work(queue, ['a']), work(queue, ['b', 'a'])])
   const ids: number[] = []
-  for (let i = 0; i < 50; i++) ids.push(await queues[i % 3]!.put(i % 2 === 0 ? 'a' : 'b', 'x'), ...await queues[0]!.putBatch([{ topic: 'a', body: 'y' }, { topic: 'b', body: 'z' }]))
+  for (let i = 0; i < 50; i++) {
+    ids.push(
+      await queues[i % 3]!.put(i % 2 === 0 ? 'a' : 'b', 'x'),
+      ...await queues[0]!.putBatch([{ topic: 'a', body: 'y' }, { topic: 'b', body: 'z' }])
+    )
+  }
   await until(() => done.length >= ids.length)
   await Promise.all(queues.map(async queue => await queue.stop()))
   await Promise.all(working)
@@ -87,19 +101,31 @@ t.test('a wait ends by its signal or its time, and the next worker gets the job'
 
 t.test('what brokers do not take is refused', async t => {
   const [queue] = (await startQueues(t, 1)).queues as [JobQueue]
-  await t.rejects(queue.put('ä'.repeat(101), 'x'), { code: 'INVALID_ARGUMENT', message: /^topic: .* at most 200 bytes/ })
+  await t.rejects(queue.put('ä'.repeat(101), 'x'), {
+    code: 'INVALID_ARGUMENT',
+    message: /^topic: .* at most 200 bytes/
+  })
   const body = Buffer.alloc(2 ** 24, 'x')
   await queue.put('a', body)
   t.ok(body.equals((await queue.reserve('a'))!.body), 'the largest job')
   const large = { topic: 'b', body: body.subarray(0, 10 * 2 ** 20) }
-  t.same(await queue.putBatch([large, { topic: 'b', body: 'x' }, large, large]), [2, 3, 4, 5], 'more than brokers take at once')
+  t.same(
+    await queue.putBatch([large, { topic: 'b', body: 'x' }, large, large]),
+    [2, 3, 4, 5],
+    'more than brokers take at once'
+  )
   t.throws(() => new BrokerStorage({ brokers: 'a b' }), { code: 'INVALID_ARGUMENT', message: /^brokers/ })
   const [{ host, port }] = await closedAddresses(1) as [HostPort]
-  await t.rejects(new JobQueue({ storage: new BrokerStorage({ brokers: `${host}:${port}`, timeoutMs: 100 }) }).start(), { code: 'UNAVAILABLE', canRetry: true, message: /ECONNREFUSED/ })
+  await t.rejects(
+    new JobQueue({ storage: new BrokerStorage({ brokers: `${host}:${port}`, timeoutMs: 100 }) }).start(),
+    { code: 'UNAVAILABLE', canRetry: true, message: /ECONNREFUSED/ }
+  )
 })
 
 t.test('brokers without room for new jobs refuse them', async t => {
-  const { host, port } = await serveJobs(t, api => ({ errorCode: api === 'jobPut' ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE }))
+  const { host, port } = await serveJobs(t, api => ({
+    errorCode: api === 'jobPut' ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE
+  }))
   await using queue = await new JobQueue({ storage: new BrokerStorage({ brokers: `${host}:${port}` }) }).start()
   await t.rejects(queue.put('a', 'x'), { code: 'QUEUE_FULL', canRetry: true })
 })

@@ -3,28 +3,43 @@ import { CallRounds } from '../../src/jobs/call-rounds.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 
 /** Calls that say when they begin and end. */
-function started (rounds: CallRounds<'put' | 'change'>): { readonly log: string[], readonly call: (kind: 'put' | 'change', name: string, key?: unknown) => Promise<string> } {
+function started (
+  rounds: CallRounds<'put' | 'change'>
+): { readonly log: string[], readonly call: (kind: 'put' | 'change', name: string, key?: unknown) => Promise<string> } {
   const log: string[] = []
-  const call = async (kind: 'put' | 'change', name: string, key?: unknown): Promise<string> => await rounds.run(kind, async () => {
-    log.push(`+${name}`)
-    await new Promise(resolve => setImmediate(resolve))
-    log.push(`-${name}`)
-    if (name === 'bad') throw new Error(name)
-    return name
-  }, key)
+  const call = async (kind: 'put' | 'change', name: string, key?: unknown): Promise<string> =>
+    await rounds.run(kind, async () => {
+      log.push(`+${name}`)
+      await new Promise(resolve => setImmediate(resolve))
+      log.push(`-${name}`)
+      if (name === 'bad') throw new Error(name)
+      return name
+    }, key)
   return { log, call }
 }
 
 t.test('neighbours run at once, and others wait for them', async t => {
   const { log, call } = started(new CallRounds({ put: 2, change: 10 }, 60_000))
-  const results = await Promise.all([call('put', 'a'), call('put', 'b'), call('put', 'c'), call('change', 'd', 1), call('change', 'e', 2), call('change', 'f', 1), call('put', 'g')])
+  const results = await Promise.all([
+    call('put', 'a'),
+    call('put', 'b'),
+    call('put', 'c'),
+    call('change', 'd', 1),
+    call('change', 'e', 2),
+    call('change', 'f', 1),
+    call('put', 'g')
+  ])
   t.same(results, ['a', 'b', 'c', 'd', 'e', 'f', 'g'])
   t.equal(log.join(' '), '+a +b -a -b +c -c +d +e -d -e +f -f +g -g')
 })
 
 t.test('a call that fails concerns no other', async t => {
   const { call } = started(new CallRounds({ put: 2, change: 1 }, 60_000))
-  t.match(await Promise.allSettled([call('put', 'bad'), call('put', 'a'), call('change', 'b')]), [{ reason: { message: 'bad' } }, { value: 'a' }, { value: 'b' }])
+  t.match(await Promise.allSettled([call('put', 'bad'), call('put', 'a'), call('change', 'b')]), [
+    { reason: { message: 'bad' } },
+    { value: 'a' },
+    { value: 'b' }
+  ])
 })
 
 t.test('calls that wait without any answer are refused', async t => {

@@ -8,7 +8,9 @@ const place = process.argv[2]!
 const storage = place.startsWith('mysql:') ? new MySQLStorage({ url: place }) : new SQLiteStorage({ path: place })
 const queue = await new JobQueue({ storage }).start()
 // Written at once: a kill takes nothing of it back.
-const say = (...words: ReadonlyArray<string | number>): void => { writeSync(1, `${words.join(' ')}\n`) }
+const say = (...words: ReadonlyArray<string | number>): void => {
+  writeSync(1, `${words.join(' ')}\n`)
+}
 
 async function put (): Promise<void> {
   for (;;) say('put', await queue.put('work', 'x', { ttr: '1h' }))

@@ -41,7 +41,9 @@ t.test('a neighbour that has outlasted the wait of one suspect does not hold up 
   const worker = isolation.enter()
   await isolation.alone(worker, never, async () => {})
   let isRunning = false
-  const running = isolation.alone(worker, never, async () => { isRunning = true })
+  const running = isolation.alone(worker, never, async () => {
+    isRunning = true
+  })
   t.equal(isRunning, true)
   await running
 })

@@ -39,7 +39,10 @@ t.test('several jobs are reserved and deleted at once', async t => {
 t.test('a job with a unique id is put once', async t => {
   await using queue = await start()
   t.equal(await queue.put('a', 'x', { uniqueId: 'order-17' }), 1)
-  t.strictSame(await queue.putBatch([{ topic: 'a', body: 'y', uniqueId: 'order-17' }, { topic: 'a', body: 'z' }]), [1, 2])
+  t.strictSame(await queue.putBatch([{ topic: 'a', body: 'y', uniqueId: 'order-17' }, { topic: 'a', body: 'z' }]), [
+    1,
+    2
+  ])
   t.equal((await queue.stats('a')).ready, 2)
 })
 
@@ -142,7 +145,9 @@ t.test('a stop ends waits, lets workers finish, and then refuses everything', as
   const job = await queue.reserve('a')
   const waiting = queue.reserve('a')
   let isStopped = false
-  const stopping = queue.stop().then(() => { isStopped = true })
+  const stopping = queue.stop().then(() => {
+    isStopped = true
+  })
   t.equal(await waiting, undefined)
   t.equal(await queue.put('a', 'y'), 2, 'the worker may put jobs as part of its work')
   await t.rejects(queue.reserve('a'), { code: 'CLOSED' })
@@ -234,7 +239,9 @@ t.test('a storage has one queue at a time', async t => {
 
 t.test('wrong values are refused, with what is allowed', async t => {
   await using queue = await start()
-  const refused = async (call: () => unknown, message: RegExp): Promise<void> => { await t.rejects(async () => await call(), { code: 'INVALID_ARGUMENT', message }) }
+  const refused = async (call: () => unknown, message: RegExp): Promise<void> => {
+    await t.rejects(async () => await call(), { code: 'INVALID_ARGUMENT', message })
+  }
   const anything = (value: unknown): never => value as never
   await refused(() => queue.put('', 'x'), /^topic: ""/)
   await refused(() => queue.put('\ud800', 'x'), /^topic/)

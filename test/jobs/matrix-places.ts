@@ -2,7 +2,14 @@
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import type { Test } from 'tap'
-import { BrokerStorage, type JobStorage, MemoryStorage, MySQLStorage, RedisStorage, SQLiteStorage } from '../../src/jobs/index.ts'
+import {
+  BrokerStorage,
+  type JobStorage,
+  MemoryStorage,
+  MySQLStorage,
+  RedisStorage,
+  SQLiteStorage
+} from '../../src/jobs/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { openProxiedBroker, OutageProxy } from '../client/outage-kit.ts'
 import { Detour, MySQLServer, withoutMySQL } from './mysql-server.ts'
@@ -59,7 +66,10 @@ export async function storageKinds (t: Test): Promise<StorageKind[]> {
     skip: withoutMySQL,
     open: async t => {
       const [link, prefix] = [await OutageProxy.open(t, Number(new URL(mysql!.url).port)), `place_${++places}`]
-      return { link, storage: timeout => new MySQLStorage({ url: `mysql://root@${link.address}/test`, prefix, timeout }) }
+      return {
+        link,
+        storage: timeout => new MySQLStorage({ url: `mysql://root@${link.address}/test`, prefix, timeout })
+      }
     }
   }, {
     name: 'broker',

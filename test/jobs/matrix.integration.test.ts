@@ -62,13 +62,18 @@ class Cell {
   }
 
   /** Starts a task that buries a job at its first failure, and resolves when the handler of a new job runs. */
-  async handle (handler: TaskOptions<void>['handler'], { ttrMs, ...options }: Partial<TaskOptions<void>> & { ttrMs?: number } = {}) {
+  async handle (
+    handler: TaskOptions<void>['handler'],
+    { ttrMs, ...options }: Partial<TaskOptions<void>> & { ttrMs?: number } = {}
+  ) {
     const id = await this.put(ttrMs)
     const runs: number[] = []
     const task = new Task<void>(this.queue, {
       topic: 'a',
       retries: 0,
-      onError: (error, job) => { if (job !== undefined) this.errors.push(`${job.id} ${(error as RingMQError).code}`) },
+      onError: (error, job) => {
+        if (job !== undefined) this.errors.push(`${job.id} ${(error as RingMQError).code}`)
+      },
       ...options,
       handler: (value, run) => {
         runs.push(run.job.id)
@@ -83,10 +88,15 @@ class Cell {
 
 async function eventually<T> (call: () => Promise<T>): Promise<T> {
   let result: T
-  await until(async () => await call().then(value => { result = value; return true }, error => {
-    if ((error as RingMQError).canRetry) return false
-    throw error
-  }))
+  await until(async () =>
+    await call().then(value => {
+      result = value
+      return true
+    }, error => {
+      if ((error as RingMQError).canRetry) return false
+      throw error
+    })
+  )
   return result!
 }
 
@@ -109,7 +119,10 @@ const outage = (event: 'goAway' | 'goSilent'): Row => ({
     const waiting = await cell.put()
     cell.link![event]()
     const unavailable = { code: 'UNAVAILABLE', canRetry: true }
-    await Promise.all([t.rejects(cell.queue.delete(job), unavailable), t.rejects(cell.queue.reserve('a', { timeout: 0 }), unavailable)])
+    await Promise.all([
+      t.rejects(cell.queue.delete(job), unavailable),
+      t.rejects(cell.queue.reserve('a', { timeout: 0 }), unavailable)
+    ])
     cell.link!.recover({ keepLost: true })
     await eventually(async () => await cell.queue.touch(job))
     t.strictSame(await cell.find(waiting), untouched, 'a failed call does not run later')
@@ -126,7 +139,11 @@ const outage = (event: 'goAway' | 'goSilent'): Row => ({
     await cell.until(id, undefined)
     const next = await cell.put(shortTtrMs)
     await cell.until(next, undefined)
-    t.strictSame([runs.filter(run => run === id), runs.includes(next)], [[id], true], 'the job is done once, and the task goes on')
+    t.strictSame(
+      [runs.filter(run => run === id), runs.includes(next)],
+      [[id], true],
+      'the job is done once, and the task goes on'
+    )
     t.notOk(cell.errors.some(error => error.startsWith(`${id} `)))
   }
 })
@@ -153,7 +170,10 @@ const rows: Record<string, Row> = {
       await cell.queue.delete(job)
       await stopping
       await t.rejects(cell.queue.put('c', 'too late'), { code: 'CLOSED' })
-      t.strictSame([await cell.find(job.id), await cell.find(await earlier), await cell.find(later)], [undefined, untouched, untouched])
+      t.strictSame(
+        [await cell.find(job.id), await cell.find(await earlier), await cell.find(later)],
+        [undefined, untouched, untouched]
+      )
     },
     task: async (t, cell) => {
       const stopped = gate()
@@ -165,7 +185,10 @@ const rows: Record<string, Row> = {
       const stopping = cell.queue.stop({ timeout: patientMs })
       stopped.resolve()
       await stopping
-      t.strictSame([runs, cell.errors, await cell.find(id), await cell.find(followUp)], [[id], [], undefined, untouched])
+      t.strictSame(
+        [runs, cell.errors, await cell.find(id), await cell.find(followUp)],
+        [[id], [], undefined, untouched]
+      )
     }
   },
 
@@ -195,7 +218,9 @@ const rows: Record<string, Row> = {
   'timeout of a stop': {
     queue: async (t, cell) => {
       const [job, released] = [await cell.reserve(), await cell.reserve()]
-      cell.queue.cut.addEventListener('abort', () => { cell.queue.release(released).catch(() => {}) })
+      cell.queue.cut.addEventListener('abort', () => {
+        cell.queue.release(released).catch(() => {})
+      })
       const early = sleep(200).then(() => cell.queue.cut.aborted)
       await cell.queue.stop({ timeout: 300 })
       t.strictSame([await early, cell.queue.cut.aborted], [false, true])
@@ -272,9 +297,16 @@ const rows: Record<string, Row> = {
       t.equal(await cell.find(job.id), undefined, 'the stop has waited for longer than one TTR')
     },
     task: async (t, cell) => {
-      const { id, runs } = await cell.handle(async (_, { signal }) => await sleep(1.2 * shortTtrMs, undefined, { signal }), { ttrMs: shortTtrMs })
+      const { id, runs } = await cell.handle(
+        async (_, { signal }) => await sleep(1.2 * shortTtrMs, undefined, { signal }),
+        { ttrMs: shortTtrMs }
+      )
       await cell.queue.stop({ timeout: patientMs })
-      t.strictSame([runs, cell.errors, await cell.find(id)], [[id], [], undefined], 'the job stays reserved during the stop')
+      t.strictSame(
+        [runs, cell.errors, await cell.find(id)],
+        [[id], [], undefined],
+        'the job stays reserved during the stop'
+      )
     }
   },
 
@@ -293,7 +325,11 @@ const rows: Record<string, Row> = {
       }, { ttrMs: shortTtrMs })
       await blockTogether()
       await cell.until(id, undefined)
-      t.strictSame([runs.slice(0, 2), cell.errors[0]], [[id, id], `${id} NOT_RESERVED`], 'the loss is reported, and uses up no retry')
+      t.strictSame(
+        [runs.slice(0, 2), cell.errors[0]],
+        [[id, id], `${id} NOT_RESERVED`],
+        'the loss is reported, and uses up no retry'
+      )
     }
   },
 
@@ -304,7 +340,9 @@ const rows: Record<string, Row> = {
       t.match(await cell.queue.reserve('a'), { id, attempts: 2, crashes: 1 })
     },
     task: async (t, cell) => {
-      const { id, runs } = await cell.handle(() => { throw new Error('the handler fails') }, {
+      const { id, runs } = await cell.handle(() => {
+        throw new Error('the handler fails')
+      }, {
         retries: 2,
         backOff: 0,
         onError: (_, job) => {
@@ -327,7 +365,11 @@ t.test('the matrix', async t => {
       t.jobs = 2 * kinds.length
       for (const kind of kinds.filter(({ name }) => !isOutage || name !== 'memory')) {
         for (const [subject, check] of Object.entries(checks)) {
-          t.test(`${subject}, ${kind.name}`, { skip: kind.skip ?? false }, async t => await check(t, await Cell.open(t, kind, timeoutMs)))
+          t.test(
+            `${subject}, ${kind.name}`,
+            { skip: kind.skip ?? false },
+            async t => await check(t, await Cell.open(t, kind, timeoutMs))
+          )
         }
       }
     })

@@ -3,7 +3,16 @@ import type { JobState, JobStorage, Outcome } from '../../src/jobs/storage.ts'
 import fc from '../properties.ts'
 import { claim, newJob } from './kit.ts'
 
-interface ModelJob { readonly id: number, readonly topic: string, priority: number, state: JobState, due: number, attempts: number, crashes: number, token: string | undefined }
+interface ModelJob {
+  readonly id: number
+  readonly topic: string
+  priority: number
+  state: JobState
+  due: number
+  attempts: number
+  crashes: number
+  token: string | undefined
+}
 
 /**
  * Delays and TTRs are whole steps, and time goes on by a little more than whole steps. So every deadline is clearly over or clearly not, although
@@ -20,13 +29,22 @@ const anyHolder = fc.constantFrom('right', 'right', 'right', 'old', 'nobody')
 const anyOutcome: fc.Arbitrary<Outcome> = fc.oneof(
   fc.record({ to: fc.constant('deleted' as const) }),
   fc.record({ to: fc.constant('buried' as const), priority: fc.option(anyPriority, { nil: undefined }) }),
-  fc.record({ to: fc.constant('ready' as const), delayMs: anyDelay, postpone: fc.boolean(), priority: fc.option(anyPriority, { nil: undefined }) })
+  fc.record({
+    to: fc.constant('ready' as const),
+    delayMs: anyDelay,
+    postpone: fc.boolean(),
+    priority: fc.option(anyPriority, { nil: undefined })
+  })
 )
 
 export type Command = typeof anyCommand extends fc.Arbitrary<infer T> ? T : never
 export const anyCommand = fc.oneof(
   fc.record({ kind: fc.constant('put' as const), topic: anyTopic, priority: anyPriority, delayMs: anyDelay }),
-  fc.record({ kind: fc.constant('claim' as const), from: fc.subarray([...topics], { minLength: 1 }), count: fc.integer({ min: 1, max: 3 }) }),
+  fc.record({
+    kind: fc.constant('claim' as const),
+    from: fc.subarray([...topics], { minLength: 1 }),
+    count: fc.integer({ min: 1, max: 3 })
+  }),
   fc.record({ kind: fc.constant('finish' as const), job: fc.nat(20), holder: anyHolder, outcome: anyOutcome }),
   fc.record({ kind: fc.constant('extend' as const), job: fc.nat(20), holder: anyHolder }),
   fc.record({ kind: fc.constant('advance' as const), steps: fc.integer({ min: 1, max: 3 }) })
@@ -39,27 +57,47 @@ export class Model {
   #claims = 0
 
   /** Runs it on both. @returns what each of them answered */
-  async run (command: Command, storage: JobStorage, advance: (ms: number) => Promise<void>): Promise<[model: unknown, storage: unknown]> {
+  async run (
+    command: Command,
+    storage: JobStorage,
+    advance: (ms: number) => Promise<void>
+  ): Promise<[model: unknown, storage: unknown]> {
     // Sweeps first, so that both know what is due.
     await claim(storage, topics, 0)
     switch (command.kind) {
       case 'put': {
         const { topic, priority, delayMs } = command
-        this.#jobs.push({ id: ++this.#lastId, topic, priority, state: delayMs > 0 ? 'delayed' : 'ready', due: this.#now + delayMs, attempts: 0, crashes: 0, token: undefined })
+        this.#jobs.push({
+          id: ++this.#lastId,
+          topic,
+          priority,
+          state: delayMs > 0 ? 'delayed' : 'ready',
+          due: this.#now + delayMs,
+          attempts: 0,
+          crashes: 0,
+          token: undefined
+        })
         return [[this.#lastId], await storage.put([newJob(topic, { priority, delayMs, ttrMs })])]
       }
       case 'claim': {
         const token = `token-${++this.#claims}`
         const taken = this.#jobs.filter(job => job.state === 'ready' && command.from.some(topic => topic === job.topic))
           .sort((a, b) => a.priority - b.priority || a.id - b.id).slice(0, command.count)
-        for (const job of taken) Object.assign(job, { state: 'reserved', due: this.#now + ttrMs, attempts: job.attempts + 1, token })
+        for (const job of taken) {
+          Object.assign(job, { state: 'reserved', due: this.#now + ttrMs, attempts: job.attempts + 1, token })
+        }
         const claimed = await storage.claim(command.from, command.count, token)
-        return [taken.map(({ id, priority, attempts }) => [id, priority, attempts]), claimed.map(({ id, priority, attempts }) => [id, priority, attempts])]
+        return [
+          taken.map(({ id, priority, attempts }) => [id, priority, attempts]),
+          claimed.map(({ id, priority, attempts }) => [id, priority, attempts])
+        ]
       }
       case 'finish': {
         const [job, token] = this.#pick(command)
         // Nobody makes a job ready that is ready.
-        if (job === undefined || (job.state === 'ready' && token === undefined && command.outcome.to === 'ready')) return [undefined, undefined]
+        if (job === undefined || (job.state === 'ready' && token === undefined && command.outcome.to === 'ready')) {
+          return [undefined, undefined]
+        }
         const isDone = job.token === token
         const answer = await storage.finish({ id: job.id, topic: job.topic }, token, command.outcome)
         if (isDone) this.#finish(job, command.outcome)
@@ -76,7 +114,9 @@ export class Model {
         this.#now += ms
         for (const job of this.#jobs) {
           if (job.state === 'reserved' && job.due <= this.#now) job.crashes++
-          if ((job.state === 'delayed' || job.state === 'reserved') && job.due <= this.#now) Object.assign(job, { state: 'ready', token: undefined })
+          if ((job.state === 'delayed' || job.state === 'reserved') && job.due <= this.#now) {
+            Object.assign(job, { state: 'ready', token: undefined })
+          }
         }
         return [undefined, await advance(ms)]
       }
@@ -91,10 +131,17 @@ export class Model {
       const job = await storage.find(id)
       if (job !== undefined) found.push([id, job.topic, job.state, job.priority, job.attempts, job.crashes])
     }
-    return [this.#jobs.map(({ id, topic, state, priority, attempts, crashes }) => [id, topic, state, priority, attempts, crashes]), found]
+    return [
+      this.#jobs.map((
+        { id, topic, state, priority, attempts, crashes }
+      ) => [id, topic, state, priority, attempts, crashes]),
+      found
+    ]
   }
 
-  #pick ({ job: index, holder }: { readonly job: number, readonly holder: string }): [ModelJob | undefined, string | undefined] {
+  #pick (
+    { job: index, holder }: { readonly job: number, readonly holder: string }
+  ): [ModelJob | undefined, string | undefined] {
     const job = this.#jobs[index % Math.max(1, this.#jobs.length)]
     return [job, holder === 'right' ? job?.token : holder === 'old' ? 'token-0' : undefined]
   }
@@ -107,6 +154,11 @@ export class Model {
     if (job.state === 'buried') job.attempts = job.crashes = 0
     if (job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) job.attempts--
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-    Object.assign(job, { state: delayMs > 0 ? 'delayed' : outcome.to, due: this.#now + delayMs, token: undefined, priority: outcome.priority ?? job.priority })
+    Object.assign(job, {
+      state: delayMs > 0 ? 'delayed' : outcome.to,
+      due: this.#now + delayMs,
+      token: undefined,
+      priority: outcome.priority ?? job.priority
+    })
   }
 }

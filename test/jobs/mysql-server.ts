@@ -21,7 +21,9 @@ const database = 'test'
 export const withoutMySQL: string | undefined = process.env.CI === 'true' ? undefined : missing()
 
 function missing (): string | undefined {
-  if (spawnSync(program, ['--version']).status !== 0) return `there is no ${program} (Debian: apt-get install mariadb-server)`
+  if (spawnSync(program, ['--version']).status !== 0) {
+    return `there is no ${program} (Debian: apt-get install mariadb-server)`
+  }
   try {
     import.meta.resolve('mysql2')
     return undefined
@@ -47,9 +49,19 @@ export class MySQLServer {
 
   static async start (t: Test): Promise<MySQLServer> {
     const folder = await temporaryFolder(t)
-    const data = ['--no-defaults', `--datadir=${join(folder, 'data')}`, `--user=${userInfo().username}`, '--innodb-log-file-size=16M']
+    const data = [
+      '--no-defaults',
+      `--datadir=${join(folder, 'data')}`,
+      `--user=${userInfo().username}`,
+      '--innodb-log-file-size=16M'
+    ]
     const socket = join(folder, 'socket')
-    const server = new MySQLServer(socket, [...data, '--skip-networking', `--socket=${socket}`, `--pid-file=${join(folder, 'pid')}`])
+    const server = new MySQLServer(socket, [
+      ...data,
+      '--skip-networking',
+      `--socket=${socket}`,
+      `--pid-file=${join(folder, 'pid')}`
+    ])
     t.teardown(async () => await server.kill())
     await promisify(execFile)('mariadb-install-db', [...data, '--auth-root-authentication-method=normal'])
     await server.run()
@@ -59,7 +71,9 @@ export class MySQLServer {
   async run (): Promise<void> {
     const child = this.#process = spawn(program, this.#args, { stdio: ['ignore', 'ignore', 'pipe'] })
     let log = ''
-    child.stderr!.on('data', text => { log += text })
+    child.stderr!.on('data', text => {
+      log += text
+    })
     await once(child, 'spawn')
     await until(async () => {
       if (child.exitCode !== null) throw new Error(`MariaDB has ended: ${log}`)
@@ -76,12 +90,19 @@ export class MySQLServer {
   }
 
   /** It keeps its connections, and answers nothing until it goes on. */
-  freeze (): void { this.#process!.kill('SIGSTOP') }
-  goOn (): void { this.#process!.kill('SIGCONT') }
+  freeze (): void {
+    this.#process!.kill('SIGSTOP')
+  }
+  goOn (): void {
+    this.#process!.kill('SIGCONT')
+  }
 
   /** No test can move the server's clock. Instead, all that is stored under a prefix gets older by so much, or younger, as if the clock was put back. */
   async age (prefix: string, ms: number): Promise<void> {
-    await this.database.run(`UPDATE ${prefix}_jobs SET sort_key = sort_key - ? WHERE state IN ('delayed', 'reserved')`, [ms])
+    await this.database.run(
+      `UPDATE ${prefix}_jobs SET sort_key = sort_key - ? WHERE state IN ('delayed', 'reserved')`,
+      [ms]
+    )
     await this.database.run(`UPDATE ${prefix}_about SET clock_ms = clock_ms - ?`, [ms])
   }
 }
@@ -105,7 +126,9 @@ export class Detour {
     const listener = createServer(near => detour.#join(near, connect(server.socket)))
     listener.listen(0, '127.0.0.1')
     await once(listener, 'listening')
-    t.teardown(() => { listener.close() })
+    t.teardown(() => {
+      listener.close()
+    })
     const detour = new Detour((listener.address() as AddressInfo).port)
     return detour
   }
@@ -113,7 +136,9 @@ export class Detour {
   /** Waits for the next statement with this word, which does not reach the server yet. @returns what lets it go on */
   async hold (word: string): Promise<() => void> {
     const { bytes, far } = await this.#catch(word)
-    return () => { far.write(bytes) }
+    return () => {
+      far.write(bytes)
+    }
   }
 
   /** Waits for the next statement with this word, and ends its connection when the server has answered. */
@@ -125,11 +150,15 @@ export class Detour {
   }
 
   async #catch (word: string): Promise<Statement> {
-    return await new Promise(resolve => { this.#caught = { word, resolve } })
+    return await new Promise(resolve => {
+      this.#caught = { word, resolve }
+    })
   }
 
   #join (near: Socket, far: Socket): void {
-    for (const [from, to] of [[near, far], [far, near]] as const) from.on('error', () => {}).on('close', () => to.destroy())
+    for (const [from, to] of [[near, far], [far, near]] as const) {
+      from.on('error', () => {}).on('close', () => to.destroy())
+    }
     far.on('data', bytes => near.write(bytes))
     near.on('data', bytes => {
       if (this.#caught === undefined || !bytes.includes(this.#caught.word)) {

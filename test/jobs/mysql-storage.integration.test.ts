@@ -114,7 +114,10 @@ t.test('MariaDB', options, async t => {
     t.strictSame(ids.flat(), Array.from({ length: 100 }, (_, index) => index + 1))
     const [, claimed] = await Promise.all([storage.put([newJob('b')]), storage.claim(['b'], 1, 'token')])
     const results = await Promise.all([
-      storage.extend(claimed[0]!, 'token'), storage.finish(claimed[0]!, 'token', { to: 'ready', delayMs: 0 }), storage.extend(claimed[0]!, 'token'), storage.claim(['b'], 1, 'next')
+      storage.extend(claimed[0]!, 'token'),
+      storage.finish(claimed[0]!, 'token', { to: 'ready', delayMs: 0 }),
+      storage.extend(claimed[0]!, 'token'),
+      storage.claim(['b'], 1, 'next')
     ])
     t.match(results, [true, true, false, [{ id: 101 }]])
   })
@@ -129,7 +132,15 @@ t.test('MariaDB', options, async t => {
     const topic = '订'.repeat(200)
     const body = Buffer.alloc(16 * 2 ** 20, Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)))
     const sizes = [body.length, 1, 2 ** 20, 2 ** 20 + 1, 8 * 2 ** 20, 8 * 2 ** 20 + 1, 256]
-    t.strictSame(await storage.put(sizes.map(size => newJob(topic, { body: body.subarray(0, size) }))), [1, 2, 3, 4, 5, 6, 7])
+    t.strictSame(await storage.put(sizes.map(size => newJob(topic, { body: body.subarray(0, size) }))), [
+      1,
+      2,
+      3,
+      4,
+      5,
+      6,
+      7
+    ])
     const claimed = await storage.claim([topic], 9, 'token')
     t.strictSame(claimed.map(job => job.body.length), sizes)
     t.ok(claimed.every(job => job.topic === topic && job.body.equals(body.subarray(0, job.body.length))))
@@ -149,10 +160,13 @@ t.test('MariaDB', options, async t => {
     await server.database.run('SET GLOBAL max_allowed_packet = 1048576')
     t.teardown(async () => await server.database.run('SET GLOBAL max_allowed_packet = DEFAULT'))
     const storage = await open(t, server.url, 'packet')
-    const put = async (...sizes: number[]): Promise<number[]> => await storage.put(sizes.map(size => newJob('a', { body: Buffer.alloc(size) })))
+    const put = async (...sizes: number[]): Promise<number[]> =>
+      await storage.put(sizes.map(size => newJob('a', { body: Buffer.alloc(size) })))
     const results = await Promise.allSettled([put(1), put(1, 2_000_000), put(900_000), put(200_000, 200_000, 200_000)])
     t.match(results.map(({ status }) => status), ['fulfilled', 'rejected', 'fulfilled', 'fulfilled'])
-    t.match(results[1], { reason: { code: 'STORAGE_FAILED', canRetry: false, message: /2000000 bytes .* max_allowed_packet/ } })
+    t.match(results[1], {
+      reason: { code: 'STORAGE_FAILED', canRetry: false, message: /2000000 bytes .* max_allowed_packet/ }
+    })
     t.match((await storage.counts()).get('a'), { ready: 5 })
   })
 
@@ -174,7 +188,11 @@ t.test('MariaDB', options, async t => {
     t.equal(await limited.finish(job!, 'token', { to: 'ready', delayMs: 0, postpone: true }), true)
     await t.rejects(limited.put([unique]), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
 
-    t.match(await (await open(t, rootUrl, 'own')).find(1), { attempts: 0, crashes: 0 }, 'a program with the right adds the columns')
+    t.match(
+      await (await open(t, rootUrl, 'own')).find(1),
+      { attempts: 0, crashes: 0 },
+      'a program with the right adds the columns'
+    )
     t.equal(new Set(await limited.put([unique, unique])).size, 1)
   })
 
@@ -220,12 +238,25 @@ t.test('MariaDB', options, async t => {
   t.test('tables of a newer version are refused, and other mistakes', async t => {
     await open(t, server.url, 'newer')
     await server.database.run('UPDATE newer_about SET version = version + 1')
-    await t.rejects(new MySQLStorage({ url: server.url, prefix: 'newer' }).open(), { code: 'STORAGE_FAILED', message: /newer version/ })
-    await t.rejects(new MySQLStorage({ url: server.url.replace('root', 'root:wrong') }).open(), { code: 'STORAGE_FAILED', message: /Access denied/ })
-    await t.rejects(new MySQLStorage({ url: server.url, ssl: {} }).open(), { canRetry: false, message: /does not support secure connection/ })
-    for (const url of ['127.0.0.1', 'mysql://127.0.0.1', 'redis://127.0.0.1/jobs']) t.throws(() => new MySQLStorage({ url }), { code: 'INVALID_ARGUMENT' })
+    await t.rejects(new MySQLStorage({ url: server.url, prefix: 'newer' }).open(), {
+      code: 'STORAGE_FAILED',
+      message: /newer version/
+    })
+    await t.rejects(new MySQLStorage({ url: server.url.replace('root', 'root:wrong') }).open(), {
+      code: 'STORAGE_FAILED',
+      message: /Access denied/
+    })
+    await t.rejects(new MySQLStorage({ url: server.url, ssl: {} }).open(), {
+      canRetry: false,
+      message: /does not support secure connection/
+    })
+    for (const url of ['127.0.0.1', 'mysql://127.0.0.1', 'redis://127.0.0.1/jobs']) {
+      t.throws(() => new MySQLStorage({ url }), { code: 'INVALID_ARGUMENT' })
+    }
     t.throws(() => new MySQLStorage({ url: 'mariadb://user:s3cret@127.0.0.1/jobs' }), { message: /user:\*\*\*@/ })
-    for (const more of [{ prefix: 'a`b' }, { connectionLimit: 0 }, { ssl: true as unknown as object }]) t.throws(() => new MySQLStorage({ url: server.url, ...more }), { code: 'INVALID_ARGUMENT' })
+    for (const more of [{ prefix: 'a`b' }, { connectionLimit: 0 }, { ssl: true as unknown as object }]) {
+      t.throws(() => new MySQLStorage({ url: server.url, ...more }), { code: 'INVALID_ARGUMENT' })
+    }
   })
 
   t.test('a server that hangs does not keep a program alive that has closed its storage', async t => {
@@ -238,8 +269,13 @@ t.test('MariaDB', options, async t => {
         await storage.close()
         process.stdin.destroy()
       })`
-    const child = spawn(process.execPath, ['--input-type=module', '--eval', program], { stdio: ['pipe', 'pipe', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } })
-    t.teardown(() => { child.kill('SIGKILL') })
+    const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      env: { ...process.env, NODE_OPTIONS: '' }
+    })
+    t.teardown(() => {
+      child.kill('SIGKILL')
+    })
     await once(child.stdout, 'data')
     server.freeze()
     t.teardown(() => server.goOn())
@@ -250,8 +286,13 @@ t.test('MariaDB', options, async t => {
   t.test('4 processes take jobs at once, and none is taken twice', async t => {
     const got: string[] = []
     await Promise.all(Array.from({ length: 4 }, async () => {
-      const child = spawn(process.execPath, [join(import.meta.dirname, 'crash-program.ts'), server.url], { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } })
-      t.teardown(() => { child.kill('SIGKILL') })
+      const child = spawn(process.execPath, [join(import.meta.dirname, 'crash-program.ts'), server.url], {
+        stdio: ['ignore', 'pipe', 'inherit'],
+        env: { ...process.env, NODE_OPTIONS: '' }
+      })
+      t.teardown(() => {
+        child.kill('SIGKILL')
+      })
       const closed = once(child, 'close')
       let left = 100
       for await (const line of createInterface({ input: child.stdout })) {
@@ -281,8 +322,14 @@ t.test('MariaDB', options, async t => {
       }
     }
     const work = storages.flatMap((storage, index) => [
-      repeat(async () => { for (const id of await storage.put([newJob('a', { ttrMs: 3_600_000 }), newJob('a', { ttrMs: 3_600_000 })])) put.add(id) }),
-      repeat(async () => { put.add((await storage.put([newJob('a', { ttrMs: 3_600_000 })]))[0]!) }),
+      repeat(async () => {
+        for (const id of await storage.put([newJob('a', { ttrMs: 3_600_000 }), newJob('a', { ttrMs: 3_600_000 })])) {
+          put.add(id)
+        }
+      }),
+      repeat(async () => {
+        put.add((await storage.put([newJob('a', { ttrMs: 3_600_000 })]))[0]!)
+      }),
       repeat(async () => {
         for (const job of await storage.claim(['a'], 2, `token-${index}`)) {
           got.push(job.id)

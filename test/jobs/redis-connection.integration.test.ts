@@ -24,7 +24,8 @@ async function open (t: Test, options: RedisStorageOptions): Promise<RedisStorag
   return storage
 }
 
-const canPut = async (storage: RedisStorage): Promise<boolean> => await storage.put([newJob('a')]).then(() => true, () => false)
+const canPut = async (storage: RedisStorage): Promise<boolean> =>
+  await storage.put([newJob('a')]).then(() => true, () => false)
 
 t.test('after a failover the address leads to the new primary, and so does the storage', options, async t => {
   const [before, after] = await Promise.all([RedisServer.start(t), RedisServer.start(t)])
@@ -51,22 +52,29 @@ for (const event of ['goAway', 'goSilent'] as const) {
   })
 }
 
-t.test('a cluster gets the password for nodes that the URL does not name, and outlives the node that it names', options, async t => {
-  const server = await RedisServer.start(t, { isCluster: true })
-  const seed = await OutageProxy.open(t, server.port)
-  await server.call('CONFIG', 'SET', 'requirepass', 's@cret')
-  const url = `redis://:s%40cret@${seed.address}`
-  const storage = await open(t, { url, isCluster: true })
-  t.strictSame(await storage.put([newJob('a')]), [1])
-  await t.rejects(open(t, { url: url.replace('%40', ''), isCluster: true }), { code: 'STORAGE_FAILED', message: /WRONGPASS/ })
-  seed.goAway()
-  await server.kill()
-  await t.rejects(open(t, { url: server.url, isCluster: true }), { ...unavailable, message: /ECONNREFUSED/ })
-  // It restarts without a password, and a password that is not needed is only a warning.
-  t.capture(console, 'warn', () => {})
-  await server.run()
-  await until(async () => await canPut(storage))
-})
+t.test(
+  'a cluster gets the password for nodes that the URL does not name, and outlives the node that it names',
+  options,
+  async t => {
+    const server = await RedisServer.start(t, { isCluster: true })
+    const seed = await OutageProxy.open(t, server.port)
+    await server.call('CONFIG', 'SET', 'requirepass', 's@cret')
+    const url = `redis://:s%40cret@${seed.address}`
+    const storage = await open(t, { url, isCluster: true })
+    t.strictSame(await storage.put([newJob('a')]), [1])
+    await t.rejects(open(t, { url: url.replace('%40', ''), isCluster: true }), {
+      code: 'STORAGE_FAILED',
+      message: /WRONGPASS/
+    })
+    seed.goAway()
+    await server.kill()
+    await t.rejects(open(t, { url: server.url, isCluster: true }), { ...unavailable, message: /ECONNREFUSED/ })
+    // It restarts without a password, and a password that is not needed is only a warning.
+    t.capture(console, 'warn', () => {})
+    await server.run()
+    await until(async () => await canPut(storage))
+  }
+)
 
 t.test('a wrong password or database fails for good, and no error shows the password', options, async t => {
   const server = await RedisServer.start(t)
@@ -75,9 +83,21 @@ t.test('a wrong password or database fails for good, and no error shows the pass
   t.equal(await server.call('DBSIZE'), ':0', 'database 0 stays empty')
   await server.call('CONFIG', 'SET', 'requirepass', 'right')
   const address = `127.0.0.1:${server.port}`
-  const urls = [`redis://${address}`, `redis://:s3cret@${address}`, `valkey://:s3cret@${address}`, `redis://:s3cret%@${address}`, `redis://:s3cret@${address}/jobs`]
+  const urls = [
+    `redis://${address}`,
+    `redis://:s3cret@${address}`,
+    `valkey://:s3cret@${address}`,
+    `redis://:s3cret%@${address}`,
+    `redis://:s3cret@${address}/jobs`
+  ]
   const errors = await Promise.all(urls.map(async url => await open(t, { url }).catch(error => error) as RingMQError))
-  t.strictSame(errors.map(({ code }) => code), ['STORAGE_FAILED', 'STORAGE_FAILED', 'INVALID_ARGUMENT', 'INVALID_ARGUMENT', 'INVALID_ARGUMENT'])
+  t.strictSame(errors.map(({ code }) => code), [
+    'STORAGE_FAILED',
+    'STORAGE_FAILED',
+    'INVALID_ARGUMENT',
+    'INVALID_ARGUMENT',
+    'INVALID_ARGUMENT'
+  ])
   t.notMatch(inspect(errors, { depth: 10 }), /s3cret/)
   t.throws(() => new RedisStorage({ url: `${server.url}/1`, isCluster: true }), { code: 'INVALID_ARGUMENT' })
 })

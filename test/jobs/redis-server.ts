@@ -13,7 +13,9 @@ const program = '/usr/bin/redis-server'
 export const withoutRedis: string | undefined = process.env.CI === 'true' ? undefined : missing()
 
 function missing (): string | undefined {
-  if (spawnSync(program, ['--version']).status !== 0) return `there is no ${program} (Debian: apt-get install redis-server)`
+  if (spawnSync(program, ['--version']).status !== 0) {
+    return `there is no ${program} (Debian: apt-get install redis-server)`
+  }
   try {
     import.meta.resolve('ioredis')
     return undefined
@@ -35,8 +37,33 @@ export class RedisServer {
   /** With `isCluster` it is a cluster of one node, which refuses scripts that mix the keys of different slots. It tells clients the announced port; 0 is its own. */
   static async start (t: Test, { isCluster = false, announcedPort = 0 } = {}): Promise<RedisServer> {
     const port = await freePort()
-    const cluster = isCluster ? ['--cluster-enabled', 'yes', '--cluster-port', String(await freePort()), '--cluster-announce-ip', '127.0.0.1', '--cluster-announce-port', String(announcedPort)] : []
-    const server = new RedisServer(port, ['--port', String(port), '--bind', '127.0.0.1', '--dir', await temporaryFolder(t), '--save', '', '--appendonly', 'yes', '--appendfsync', 'no', ...cluster])
+    const cluster = isCluster
+      ? [
+        '--cluster-enabled',
+        'yes',
+        '--cluster-port',
+        String(await freePort()),
+        '--cluster-announce-ip',
+        '127.0.0.1',
+        '--cluster-announce-port',
+        String(announcedPort)
+      ]
+      : []
+    const server = new RedisServer(port, [
+      '--port',
+      String(port),
+      '--bind',
+      '127.0.0.1',
+      '--dir',
+      await temporaryFolder(t),
+      '--save',
+      '',
+      '--appendonly',
+      'yes',
+      '--appendfsync',
+      'no',
+      ...cluster
+    ])
     t.teardown(async () => await server.kill())
     await server.run()
     if (isCluster) {
@@ -46,7 +73,9 @@ export class RedisServer {
     return server
   }
 
-  get url (): string { return `redis://127.0.0.1:${this.port}` }
+  get url (): string {
+    return `redis://127.0.0.1:${this.port}`
+  }
 
   async run (): Promise<void> {
     this.#process = spawn(program, this.#args, { stdio: 'ignore' })
@@ -71,7 +100,9 @@ export class RedisServer {
    * was put back.
    */
   async age (prefix: string, ms: number): Promise<void> {
-    const answer = await this.call('EVAL', `
+    const answer = await this.call(
+      'EVAL',
+      `
       for _, key in ipairs(redis.call('KEYS', ARGV[1] .. ':{*')) do
         if key:match(':delayed$') or key:match(':reserved$') then
           for _, id in ipairs(redis.call('ZRANGE', key, 0, -1)) do redis.call('ZINCRBY', key, -ARGV[2], id) end
@@ -79,7 +110,11 @@ export class RedisServer {
           redis.call('SET', key, redis.call('GET', key) - ARGV[2])
         end
       end
-      return 1`, '0', prefix, String(ms))
+      return 1`,
+      '0',
+      prefix,
+      String(ms)
+    )
     if (answer !== ':1') throw new Error(answer)
   }
 }

@@ -76,9 +76,16 @@ t.test('a claim that fails for one topic still returns the jobs that it has rese
 t.test('a Redis that may delete jobs is refused, and one that is not there', options, async t => {
   const server = await RedisServer.start(t)
   await server.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru')
-  await t.rejects(new RedisStorage({ url: server.url }).open(), { code: 'STORAGE_FAILED', message: /set maxmemory-policy to noeviction \(it is allkeys-lru\)/ })
+  await t.rejects(new RedisStorage({ url: server.url }).open(), {
+    code: 'STORAGE_FAILED',
+    message: /set maxmemory-policy to noeviction \(it is allkeys-lru\)/
+  })
   await server.kill()
-  await t.rejects(new RedisStorage({ url: server.url }).open(), { code: 'UNAVAILABLE', canRetry: true, message: /ECONNREFUSED/ })
+  await t.rejects(new RedisStorage({ url: server.url }).open(), {
+    code: 'UNAVAILABLE',
+    canRetry: true,
+    message: /ECONNREFUSED/
+  })
   t.throws(() => new RedisStorage({ url: '127.0.0.1' }), { code: 'INVALID_ARGUMENT' })
 })
 
@@ -97,32 +104,44 @@ t.test('Redis dies and comes back: the connection does, too, and nothing is lost
 })
 
 for (const isCluster of [false, true]) {
-  t.test(`an answer is lost: the call fails, and is not sent again${isCluster ? ', in a cluster' : ''}`, options, async t => {
-    const sockets = new Set<Socket>()
-    let isDeaf = false
-    const proxy = createServer(client => {
-      const server = connect(redis.port, '127.0.0.1')
-      for (const socket of [client, server]) sockets.add(socket.on('error', () => {}))
-      client.pipe(server)
-      server.on('data', bytes => { if (!isDeaf) client.write(bytes) })
-      server.on('close', () => client.destroy())
-      client.on('close', () => server.destroy())
-    }).listen(0, '127.0.0.1')
-    await once(proxy, 'listening')
-    t.teardown(() => proxy.close())
-    const { port } = proxy.address() as AddressInfo
-    const redis = await RedisServer.start(t, { isCluster, announcedPort: port })
-    const storage = new RedisStorage({ url: `redis://127.0.0.1:${port}`, isCluster })
-    await storage.open()
-    t.teardown(async () => await storage.close())
-    await storage.put([newJob('a'), newJob('a')])
-    const [job] = await storage.claim(['a'], 1, 'token')
-    isDeaf = true
-    const finishing = t.rejects(storage.finish(job!, 'token', { to: 'deleted' }), { code: 'UNAVAILABLE', canRetry: true })
-    await until(async () => await redis.call('HLEN', 'ringmq:{topic:a}:jobs') === ':1')
-    isDeaf = false
-    for (const socket of sockets) socket.destroy()
-    await finishing
-    await until(async () => (await storage.claim(['a'], 1, 'next').catch(() => [])).length === 1, 'the connection is made again')
-  })
+  t.test(
+    `an answer is lost: the call fails, and is not sent again${isCluster ? ', in a cluster' : ''}`,
+    options,
+    async t => {
+      const sockets = new Set<Socket>()
+      let isDeaf = false
+      const proxy = createServer(client => {
+        const server = connect(redis.port, '127.0.0.1')
+        for (const socket of [client, server]) sockets.add(socket.on('error', () => {}))
+        client.pipe(server)
+        server.on('data', bytes => {
+          if (!isDeaf) client.write(bytes)
+        })
+        server.on('close', () => client.destroy())
+        client.on('close', () => server.destroy())
+      }).listen(0, '127.0.0.1')
+      await once(proxy, 'listening')
+      t.teardown(() => proxy.close())
+      const { port } = proxy.address() as AddressInfo
+      const redis = await RedisServer.start(t, { isCluster, announcedPort: port })
+      const storage = new RedisStorage({ url: `redis://127.0.0.1:${port}`, isCluster })
+      await storage.open()
+      t.teardown(async () => await storage.close())
+      await storage.put([newJob('a'), newJob('a')])
+      const [job] = await storage.claim(['a'], 1, 'token')
+      isDeaf = true
+      const finishing = t.rejects(storage.finish(job!, 'token', { to: 'deleted' }), {
+        code: 'UNAVAILABLE',
+        canRetry: true
+      })
+      await until(async () => await redis.call('HLEN', 'ringmq:{topic:a}:jobs') === ':1')
+      isDeaf = false
+      for (const socket of sockets) socket.destroy()
+      await finishing
+      await until(
+        async () => (await storage.claim(['a'], 1, 'next').catch(() => [])).length === 1,
+        'the connection is made again'
+      )
+    }
+  )
 }

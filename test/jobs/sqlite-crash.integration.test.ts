@@ -24,8 +24,14 @@ t.test('kill -9', async t => {
 
   /** Runs the program until it has said so many lines. */
   async function runAndKill (lines: number): Promise<void> {
-    const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', join(import.meta.dirname, 'crash-program.ts'), path], { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } })
-    t.teardown(() => { child.kill('SIGKILL') })
+    const child = spawn(process.execPath, [
+      '--disable-warning=ExperimentalWarning',
+      join(import.meta.dirname, 'crash-program.ts'),
+      path
+    ], { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } })
+    t.teardown(() => {
+      child.kill('SIGKILL')
+    })
     let left = lines
     const closed = once(child, 'close')
     for await (const line of createInterface({ input: child.stdout })) {

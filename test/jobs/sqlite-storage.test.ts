@@ -81,10 +81,20 @@ t.test('a call that the file refuses does not fail the others of its transaction
   const path = join(t.testdir(), 'jobs.db')
   const storage = new SQLiteStorage({ path, flush: 'os' })
   await storage.open()
-  new DatabaseSync(path).exec("CREATE TRIGGER small BEFORE INSERT ON bodies WHEN length(NEW.body) > 100 BEGIN SELECT RAISE(ROLLBACK, 'too large'); END")
+  new DatabaseSync(path).exec(
+    "CREATE TRIGGER small BEFORE INSERT ON bodies WHEN length(NEW.body) > 100 BEGIN SELECT RAISE(ROLLBACK, 'too large'); END"
+  )
   const large = newJob('a', { body: Buffer.alloc(101) })
-  const results = await Promise.allSettled([storage.put([newJob('a')]), storage.put([large]), storage.claim(['a'], 5, 'token')])
-  t.match(results, [{ value: [1] }, { reason: { code: 'STORAGE_FAILED', message: /too large/ } }, { value: { length: 1 } }])
+  const results = await Promise.allSettled([
+    storage.put([newJob('a')]),
+    storage.put([large]),
+    storage.claim(['a'], 5, 'token')
+  ])
+  t.match(results, [
+    { value: [1] },
+    { reason: { code: 'STORAGE_FAILED', message: /too large/ } },
+    { value: { length: 1 } }
+  ])
 })
 
 t.test('a kick by an earlier version, which knows no crashes, resets them too', async t => {
@@ -108,12 +118,18 @@ t.test('a file of an earlier version takes unique ids, too', async t => {
   const job = newJob('a', { uniqueId: 'x' })
   t.strictSame(await storage.put([job, job]), [2, 2])
   t.match(await storage.find(1), { state: 'ready', crashes: 0 })
-  t.same(new DatabaseSync(path).prepare('PRAGMA user_version').get(), { user_version: 1 }, 'the earlier version still opens it')
+  t.same(
+    new DatabaseSync(path).prepare('PRAGMA user_version').get(),
+    { user_version: 1 },
+    'the earlier version still opens it'
+  )
   await storage.close()
 })
 
 t.test('files that cannot be used are named', async t => {
-  const folder = t.testdir({ 'text.db': 'this is no database, although it is long enough to be taken for one'.repeat(20) })
+  const folder = t.testdir({
+    'text.db': 'this is no database, although it is long enough to be taken for one'.repeat(20)
+  })
   for (const path of [join(folder, 'missing/jobs.db'), join(folder, 'text.db')]) {
     await t.rejects(new SQLiteStorage({ path }).open(), { code: 'STORAGE_FAILED', message: new RegExp(path) })
   }

@@ -18,10 +18,21 @@ const codeOf = (error: unknown): string => (error as RingMQError).code
 t.test('values go through their serializer to the handler, and their jobs are deleted', async t => {
   await using queue = await new JobQueue().start()
   const sums: number[] = []
-  const sum = new Task<number[]>(queue, { topic: 'sums', handler: numbers => { sums.push(numbers.reduce((a, b) => a + b, 0)) } })
+  const sum = new Task<number[]>(queue, {
+    topic: 'sums',
+    handler: numbers => {
+      sums.push(numbers.reduce((a, b) => a + b, 0))
+    }
+  })
   sum.start()
   const names: string[] = []
-  const name = new Task<string>(queue, { topic: 'names', handler: async name => { names.push(name) }, serializer: { serialize: name => name.toUpperCase(), deserialize: String } })
+  const name = new Task<string>(queue, {
+    topic: 'names',
+    handler: async name => {
+      names.push(name)
+    },
+    serializer: { serialize: name => name.toUpperCase(), deserialize: String }
+  })
   name.start()
   await Promise.all([sum.put([1, 2]), sum.put([3], { priority: 1 }), name.put('anna')])
   await until(async () => (await queue.allStats()).size === 0)
@@ -141,7 +152,10 @@ t.test('a handler that does not heed its signal loses the job, and its place goe
   const errors: string[] = []
   const task = new Task<string>(queue, {
     topic: 'a',
-    handler: async value => { if (value === 'hangs') await new Promise(() => {}); else done.push(value) },
+    handler: async value => {
+      if (value === 'hangs') await new Promise(() => {})
+      else done.push(value)
+    },
     retries: 0,
     timeout: 1,
     onError: error => errors.push(codeOf(error))
@@ -158,7 +172,13 @@ t.test('a handler that does not heed its signal loses the job, and its place goe
 t.test('a handler can finish its job by itself', async t => {
   await using queue = await new JobQueue().start()
   const errors: unknown[] = []
-  const task = new Task<string>(queue, { topic: 'a', handler: async (_, { job }) => { await queue.bury(job) }, onError: error => errors.push(error) })
+  const task = new Task<string>(queue, {
+    topic: 'a',
+    handler: async (_, { job }) => {
+      await queue.bury(job)
+    },
+    onError: error => errors.push(error)
+  })
   task.start()
   await task.put('x')
   await until(async () => (await queue.stats('a')).buried === 1)
@@ -168,13 +188,23 @@ t.test('a handler can finish its job by itself', async t => {
 
 t.test('many handlers run at the same time, and a stop waits for them', async t => {
   const warnings: unknown[] = []
-  const warn = (warning: unknown): void => { warnings.push(warning) }
+  const warn = (warning: unknown): void => {
+    warnings.push(warning)
+  }
   process.on('warning', warn)
   t.teardown(() => process.off('warning', warn))
   const queue = await new JobQueue().start()
   const { promise: released, resolve: release } = Promise.withResolvers<void>()
   let running = 0
-  const task = new Task<number>(queue, { topic: 'a', concurrency: 50, handler: async () => { running++; await released; running-- } })
+  const task = new Task<number>(queue, {
+    topic: 'a',
+    concurrency: 50,
+    handler: async () => {
+      running++
+      await released
+      running--
+    }
+  })
   task.start()
   await Promise.all(Array.from({ length: 60 }, async (_, index) => await task.put(index)))
   await until(() => running === 50)
@@ -232,9 +262,13 @@ t.test('jobs are done although onError fails', async t => {
   await using queue = await new JobQueue().start()
   const task = new Task<string>(queue, {
     topic: 'a',
-    handler: (_, { job }) => { if (job.attempts === 1) throw new Error('of the handler') },
+    handler: (_, { job }) => {
+      if (job.attempts === 1) throw new Error('of the handler')
+    },
     backOff: 0,
-    onError: () => { throw new Error('of onError') }
+    onError: () => {
+      throw new Error('of onError')
+    }
   })
   task.start()
   await task.put('x')
@@ -246,8 +280,17 @@ t.test('an onError that rejects is printed, and does not end the process', async
   const { promise: printed, resolve } = Promise.withResolvers<unknown>()
   t.capture(console, 'error', (_, failure) => resolve(failure))
   await using queue = await new JobQueue().start()
-  const onError = async (): Promise<void> => { throw new Error('the tracker is down') }
-  const task = new Task<void>(queue, { topic: 'a', retries: 0, handler: () => { throw new Error('broken') }, onError })
+  const onError = async (): Promise<void> => {
+    throw new Error('the tracker is down')
+  }
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    retries: 0,
+    handler: () => {
+      throw new Error('broken')
+    },
+    onError
+  })
   task.start()
   await task.put()
   t.match(await printed, { message: 'the tracker is down' })
@@ -306,7 +349,9 @@ t.test('a handler sees its own releases in the attempts, although they use up no
 
 t.test('a job that has failed waits for at least its back-off', async t => {
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock: new VirtualClock() }) }).start()
-  const handler = (): void => { throw new Error('broken') }
+  const handler = (): void => {
+    throw new Error('broken')
+  }
   new Task<void>(queue, { topic: 'a', handler, backOff: '1m', onError: () => {} }).start()
   await queue.putBatch(Array.from({ length: 20 }, () => ({ topic: 'a', body: '' })))
   await until(async () => (await queue.stats('a')).delayed === 20)
@@ -353,7 +398,9 @@ t.test('crashes have a budget of their own', async t => {
     runs.push(value)
     throw Object.assign(new Error('broken'), { code: 'BROKEN' })
   }
-  const onError = (error: unknown): void => { errors.push(codeOf(error)) }
+  const onError = (error: unknown): void => {
+    errors.push(codeOf(error))
+  }
   new Task(queue, { topic: 'a', retries: 1, crashRetries: 2, backOff: 0, handler, onError }).start()
   await until(async () => (await queue.stats('a')).buried === 2)
   t.strictSame(runs, ['failing', 'failing'], 'two crashes have cost it no retry')
@@ -407,7 +454,9 @@ for (const concurrency of [1, 30]) {
     const handler = (): void => {
       blockEventLoop(6)
       most = Math.max(most, ++sinceTurn)
-      setImmediate(() => { sinceTurn = 0 })
+      setImmediate(() => {
+        sinceTurn = 0
+      })
     }
     new Task<void>(queue, { topic: 'a', concurrency, handler }).start()
     await until(async () => (await queue.allStats()).size === 0)
@@ -419,7 +468,12 @@ t.test('a stop that a handler begins without awaiting it still waits for that ha
   const storage = new MemoryStorage()
   const queue = await new JobQueue({ storage }).start()
   const { promise: stopped, resolve } = Promise.withResolvers<void>()
-  const task = new Task<void>(queue, { topic: 'a', handler: () => { resolve(queue.stop()) } })
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    handler: () => {
+      resolve(queue.stop())
+    }
+  })
   await task.put()
   task.start()
   await stopped
@@ -456,7 +510,13 @@ t.test('a task that was stopped does not seem to start again', async t => {
 t.test('wrong options are refused', async t => {
   const queue = new JobQueue()
   const handler = (): void => {}
-  for (const options of [{ topic: 'a' }, { topic: '', handler }, { topic: 'a', handler, retries: -1 }, { topic: 'a', handler, concurrency: 0 }, { topic: 'a', handler, backof: 1 }]) {
+  for (const options of [
+    { topic: 'a' },
+    { topic: '', handler },
+    { topic: 'a', handler, retries: -1 },
+    { topic: 'a', handler, concurrency: 0 },
+    { topic: 'a', handler, backof: 1 }
+  ]) {
     t.throws(() => new Task(queue, options as never), { code: 'INVALID_ARGUMENT' })
   }
   t.throws(() => new Task({} as never, { topic: 'a', handler }), { code: 'INVALID_ARGUMENT' })

@@ -5,8 +5,12 @@ export class VirtualClock implements Clock {
   #wallMs = 1_800_000_000_000
   #monotonicMs = 1000
 
-  wallMs (): number { return this.#wallMs }
-  monotonicMs (): number { return this.#monotonicMs }
+  wallMs (): number {
+    return this.#wallMs
+  }
+  monotonicMs (): number {
+    return this.#monotonicMs
+  }
 
   advance (ms: number): void {
     this.#wallMs += ms

@@ -13,20 +13,32 @@ import { batchOf, LogHost, readPlan, splitBatches } from './kit.ts'
 const directory = '/data/topics/t-0'
 const path = `${directory}/00000000000000000000.aborted`
 
-const written = (producerId: number): Uint8Array => buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence: 0, records: [{ value: 'x' }] })
-const marker = (producerId: number, isCommit: boolean): Uint8Array => markerBatch({ producerId, epoch: 0, number: 1, isCommit, coordinatorTerm: 1 }, 1000)
+const written = (producerId: number): Uint8Array =>
+  buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence: 0, records: [{ value: 'x' }] })
+const marker = (producerId: number, isCommit: boolean): Uint8Array =>
+  markerBatch({ producerId, epoch: 0, number: 1, isCommit, coordinatorTerm: 1 }, 1000)
 
 /** What was aborted in the first segment, which has the offsets 0 to 5. */
-const ranges = [{ producerId: 7, first: 1, marker: 3 }, { producerId: 8, first: 2, marker: 8 }, { producerId: 9, first: 5, marker: 5 }]
+const ranges = [
+  { producerId: 7, first: 1, marker: 3 },
+  { producerId: 8, first: 2, marker: 8 },
+  { producerId: 9, first: 5, marker: 5 }
+]
 
-async function setUp (): Promise<{ disk: FaultyDisk, host: LogHost, read: (reader: SegmentReader, from?: number) => Promise<number[]> }> {
+async function setUp (): Promise<
+  { disk: FaultyDisk, host: LogHost, read: (reader: SegmentReader, from?: number) => Promise<number[]> }
+> {
   const disk = new FaultyDisk()
   const host = await LogHost.open({ directory, disk, pool: new BlockPool(65536, 4096) })
-  for (const batch of [batchOf(1, 10), written(7), written(8), marker(7, false), written(7), marker(9, false)]) host.append(batch)
+  for (const batch of [batchOf(1, 10), written(7), written(8), marker(7, false), written(7), marker(9, false)]) {
+    host.append(batch)
+  }
   await host.flush()
   host.log.endSegment(host)
   await host.waitFor('rolled')
-  for (const batch of [marker(7, true), written(9), marker(8, false), written(8), marker(8, false), written(7)]) host.append(batch)
+  for (const batch of [marker(7, true), written(9), marker(8, false), written(8), marker(8, false), written(7)]) {
+    host.append(batch)
+  }
   await host.flush()
   const read = async (reader: SegmentReader, from = 0): Promise<number[]> => {
     const plan = host.log.read(from as Offset, 1 << 20, host.log.highWatermark, null)!

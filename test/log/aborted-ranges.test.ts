@@ -19,11 +19,26 @@ const directory = '/data/topics/t-0'
 const producers = 3
 
 const written = (producerId: number, count: number, bytes: number): Uint8Array =>
-  buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence: 0, records: Array.from({ length: count }, () => ({ value: 'x'.repeat(bytes) })) })
+  buildBatch({
+    attributes: 0x10,
+    producerId,
+    producerEpoch: 0,
+    baseSequence: 0,
+    records: Array.from({ length: count }, () => ({ value: 'x'.repeat(bytes) }))
+  })
 const marker = (producerId: number, isCommit: boolean): Uint8Array =>
-  buildBatch({ attributes: 0x30, producerId, producerEpoch: 0, records: [{ key: Uint8Array.of(0, 0, 0, Number(isCommit)), value: 'xxxxxx' }] })
+  buildBatch({
+    attributes: 0x30,
+    producerId,
+    producerEpoch: 0,
+    records: [{ key: Uint8Array.of(0, 0, 0, Number(isCommit)), value: 'xxxxxx' }]
+  })
 const hidden = (offsets: number, bytes: number): Uint8Array =>
-  frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, { type: ControlType.put, offsets, timestampMs: 1000 })
+  frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, {
+    type: ControlType.put,
+    offsets,
+    timestampMs: 1000
+  })
 
 interface Step {
   readonly kind: 'plain' | 'hidden' | 'write' | 'commit' | 'abort'
@@ -33,13 +48,16 @@ interface Step {
   readonly flush: boolean
 }
 
-const steps = fc.array(fc.record<Step>({
-  kind: fc.constantFrom('plain', 'hidden', 'write', 'write', 'write', 'commit', 'abort', 'abort'),
-  producerId: fc.nat({ max: producers - 1 }),
-  offsets: fc.integer({ min: 1, max: 5 }),
-  bytes: fc.constantFrom(0, 30, 300, 3000),
-  flush: fc.boolean()
-}), { minLength: 1, maxLength: 60 })
+const steps = fc.array(
+  fc.record<Step>({
+    kind: fc.constantFrom('plain', 'hidden', 'write', 'write', 'write', 'commit', 'abort', 'abort'),
+    producerId: fc.nat({ max: producers - 1 }),
+    offsets: fc.integer({ min: 1, max: 5 }),
+    bytes: fc.constantFrom(0, 30, 300, 3000),
+    flush: fc.boolean()
+  }),
+  { minLength: 1, maxLength: 60 }
+)
 
 /** The log as a list, which knows of each batch what became of it. */
 class Written {
@@ -51,7 +69,13 @@ class Written {
   take (step: Step, host: LogHost): void {
     const { kind, producerId, offsets, bytes } = step
     const mine = this.#open.get(producerId) ?? []
-    const batch = kind === 'plain' ? batchOf(offsets, bytes) : kind === 'hidden' ? hidden(offsets, bytes) : kind === 'write' ? written(producerId, offsets, bytes) : marker(producerId, kind === 'commit')
+    const batch = kind === 'plain'
+      ? batchOf(offsets, bytes)
+      : kind === 'hidden'
+      ? hidden(offsets, bytes)
+      : kind === 'write'
+      ? written(producerId, offsets, bytes)
+      : marker(producerId, kind === 'commit')
     const base = host.append(batch, 1 + this.rows.length)
     const row: Row = { base, next: host.log.logEndOffset, isFor: kind === 'plain' || kind === 'commit' }
     this.rows.push(row)
@@ -70,7 +94,9 @@ class Written {
 
   /** What a plan for these offsets has to know. */
   abortedIn (offset: number, end: number): AbortedRange[] {
-    return this.aborted.filter(({ first, marker }) => first < end && marker >= offset).toSorted((a, b) => a.first - b.first)
+    return this.aborted.filter(({ first, marker }) => first < end && marker >= offset).toSorted((a, b) =>
+      a.first - b.first
+    )
   }
 }
 
@@ -83,44 +109,63 @@ interface Row {
 
 const isFiller = ({ bytes }: BatchSeen): boolean => hiddenTypeOf(bytes, 0) === ControlType.filler
 
-t.test('from every offset a reader gets all that was committed, in order, and comes to the stable end', async () => await fc.assert(fc.asyncProperty(
-  steps, fc.constantFrom(1, 500, 4000, 1 << 20), fc.boolean(),
-  async (steps, maxBytes, reopened) => {
-    const disk = new FaultyDisk()
-    const input = { directory, disk, pool: new BlockPool(262_144, 65_536), config: { segmentBytesMax: 9000, indexIntervalBytes: 500 } }
-    let host = await LogHost.open(input)
-    const log = new Written()
-    for (const step of steps) {
-      log.take(step, host)
-      if (step.flush) await host.flush()
-    }
-    await host.flush()
-    if (reopened) {
-      await host.log.close()
-      host = await LogHost.open(input)
-    }
-    const reader = new SegmentReader({ disk })
-    const end = log.stableEnd
-    const isFor = log.rows.filter(row => row.isFor && row.next <= end)
-    for (const { base: from } of log.rows) {
-      const seen: BatchSeen[] = []
-      for (let offset = from; offset < end;) {
-        const plan = host.log.read(offset as Offset, maxBytes, end as Offset, log.abortedIn(offset, end))!
-        const batches = splitBatches(plan.memory?.slice() ?? await readPlan(reader, directory, plan, maxBytes))
-        const last = batches.at(-1)
-        if (last === undefined || last.next <= offset || last.next > end) throw new Error(`no way on from ${offset}`)
-        if (batches.some(isFiller)) {
-          const isRight = batches.length === 1 && last.base === offset && leaderEpochOf(last.bytes, 0) === 1 + log.rows.findIndex(({ next }) => next === last.next)
-          if (!isRight || isFor.some(({ base, next }) => base < last.next && next > offset)) throw new Error(`a wrong filler from ${offset} to ${last.next}`)
-        } else seen.push(...batches)
-        offset = last.next
+t.test('from every offset a reader gets all that was committed, in order, and comes to the stable end', async () =>
+  await fc.assert(
+    fc.asyncProperty(
+      steps,
+      fc.constantFrom(1, 500, 4000, 1 << 20),
+      fc.boolean(),
+      async (steps, maxBytes, reopened) => {
+        const disk = new FaultyDisk()
+        const input = {
+          directory,
+          disk,
+          pool: new BlockPool(262_144, 65_536),
+          config: { segmentBytesMax: 9000, indexIntervalBytes: 500 }
+        }
+        let host = await LogHost.open(input)
+        const log = new Written()
+        for (const step of steps) {
+          log.take(step, host)
+          if (step.flush) await host.flush()
+        }
+        await host.flush()
+        if (reopened) {
+          await host.log.close()
+          host = await LogHost.open(input)
+        }
+        const reader = new SegmentReader({ disk })
+        const end = log.stableEnd
+        const isFor = log.rows.filter(row => row.isFor && row.next <= end)
+        for (const { base: from } of log.rows) {
+          const seen: BatchSeen[] = []
+          for (let offset = from; offset < end;) {
+            const plan = host.log.read(offset as Offset, maxBytes, end as Offset, log.abortedIn(offset, end))!
+            const batches = splitBatches(plan.memory?.slice() ?? await readPlan(reader, directory, plan, maxBytes))
+            const last = batches.at(-1)
+            if (last === undefined || last.next <= offset || last.next > end) {
+              throw new Error(`no way on from ${offset}`)
+            }
+            if (batches.some(isFiller)) {
+              const isRight = batches.length === 1 && last.base === offset &&
+                leaderEpochOf(last.bytes, 0) === 1 + log.rows.findIndex(({ next }) => next === last.next)
+              if (!isRight || isFor.some(({ base, next }) => base < last.next && next > offset)) {
+                throw new Error(`a wrong filler from ${offset} to ${last.next}`)
+              }
+            } else seen.push(...batches)
+            offset = last.next
+          }
+          const expected = isFor.filter(({ next }) => next > from)
+          if (seen.map(({ base }) => base).join() !== expected.map(({ base }) => base).join()) {
+            throw new Error(`something else than was committed from ${from} on`)
+          }
+        }
+        await host.log.close()
+        await reader.close()
       }
-      const expected = isFor.filter(({ next }) => next > from)
-      if (seen.map(({ base }) => base).join() !== expected.map(({ base }) => base).join()) throw new Error(`something else than was committed from ${from} on`)
-    }
-    await host.log.close()
-    await reader.close()
-  }), { numRuns: 100 }))
+    ),
+    { numRuns: 100 }
+  ))
 
 t.test('a read ends with a filler after 4 MiB of aborted batches, of which it reads the headers only', async t => {
   const disk = new FaultyDisk()
@@ -132,7 +177,11 @@ t.test('a read ends with a filler after 4 MiB of aborted batches, of which it re
   const reader = new SegmentReader({ disk })
   const ends = [0]
   while (ends.at(-1)! < host.log.highWatermark) {
-    const plan = host.log.read(ends.at(-1)! as Offset, 1 << 20, host.log.highWatermark, [{ producerId: 1, first: 0, marker: last }])!
+    const plan = host.log.read(ends.at(-1)! as Offset, 1 << 20, host.log.highWatermark, [{
+      producerId: 1,
+      first: 0,
+      marker: last
+    }])!
     ends.push(splitBatches(await readPlan(reader, directory, plan, 1 << 20)).at(-1)!.next)
   }
   t.same(ends, [0, 42, 84, 102])
@@ -163,12 +212,16 @@ t.test('ranges are found by what they touch, as in a plain list of them', async 
       if (draws.once(10)) ranges = AbortedRanges.from(ranges.toNumbers())
       const to = from + 1 + draws.below(offset)
       const max = 1 + draws.below(1000)
-      const touching = list.filter(({ first, marker }) => first < to && marker >= from).toSorted((a, b) => a.first - b.first)
+      const touching = list.filter(({ first, marker }) => first < to && marker >= from).toSorted((a, b) =>
+        a.first - b.first
+      )
       const count = Math.max(max, touching.filter(({ first }) => first <= from).length)
       const problem = `TEST_SEED=${seed}: from ${from} to ${to}, of ${list.length}`
       if (ranges.count !== list.length) return t.equal(ranges.count, list.length, problem)
       const expected = { ranges: touching.slice(0, count), end: touching[count]?.first ?? to }
-      if (JSON.stringify(ranges.touching(from, to, max)) !== JSON.stringify(expected)) return t.same(ranges.touching(from, to, max), expected, problem)
+      if (JSON.stringify(ranges.touching(from, to, max)) !== JSON.stringify(expected)) {
+        return t.same(ranges.touching(from, to, max), expected, problem)
+      }
     }
   }
   t.pass()

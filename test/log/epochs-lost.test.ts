@@ -27,7 +27,14 @@ async function filled (segmentBytesMax: number): Promise<{ disk: FaultyDisk, hos
 }
 
 function open (disk: FaultyDisk): Promise<OpenedLog> {
-  return Log.open({ directory, disk, pool: new BlockPool(65536, 4096), clock: systemClock, config: defaultLogConfig, bootId: 'a' })
+  return Log.open({
+    directory,
+    disk,
+    pool: new BlockPool(65536, 4096),
+    clock: systemClock,
+    config: defaultLogConfig,
+    bootId: 'a'
+  })
 }
 
 function termsOf (opened: OpenedLog): unknown {
@@ -41,7 +48,7 @@ for (const segmentBytesMax of [300, 1 << 20]) {
       const { length } = (await filled(segmentBytesMax)).disk.peek(path)
       for (let at = -1; at < length; at++) {
         const { disk, host } = await filled(segmentBytesMax)
-        if (stop === 'kill') for (let i = 0; i < 2; i++) host.append(batchOf(1, 40), 9)
+        if (stop === 'kill') { for (let i = 0; i < 2; i++) host.append(batchOf(1, 40), 9) }
         await host.flush()
         if (stop === 'close') await host.log.close()
         const left = stop === 'kill' ? disk.kill() : disk
@@ -70,7 +77,11 @@ t.test('a log that no longer holds its first batches is damaged without the term
   // Whoever takes the checkpoint away accepts what there is.
   await disk.remove(`${directory}/checkpoint`)
   const opened = await open(disk)
-  t.same(opened.state === 'ready' && [opened.log.lastTerm, opened.log.termAt(8 as Offset), opened.log.logEndOffset], [9, 6, 12])
+  t.same(opened.state === 'ready' && [opened.log.lastTerm, opened.log.termAt(8 as Offset), opened.log.logEndOffset], [
+    9,
+    6,
+    12
+  ])
 })
 
 t.test('an empty log that has begun anew is damaged without the terms', async t => {
@@ -100,7 +111,10 @@ t.test('closed segments that do not tell all terms are damage', async t => {
 
 /** As {@link termsOf}, for a log of one batch an offset. */
 function termsIn (log: Log): Array<Term | undefined> {
-  return Array.from({ length: log.logEndOffset - log.firstOffset }, (_, index) => log.termAt(log.firstOffset + index as Offset))
+  return Array.from(
+    { length: log.logEndOffset - log.firstOffset },
+    (_, index) => log.termAt(log.firstOffset + index as Offset)
+  )
 }
 
 t.test('older batches come where a segment was cut at its beginning, and it stops before a checkpoint says so', async t => {
@@ -177,7 +191,13 @@ async function closedLog (): Promise<FaultyDisk> {
 }
 
 t.test('a term that is missing in the list begins where its first batch is, also within a segment', async t => {
-  for (const wrong of [[[1, 0], [2, 3]], [[1, 0], [2, 3], [5, 16]], [[1, 0], [2, 3], [3, 12], [5, 16]], [[1, 0], [2, 3], [3, 14], [5, 17]], [[1, 0], [2, 3], [4, 8], [5, 16]]]) {
+  for (const wrong of [
+    [[1, 0], [2, 3]],
+    [[1, 0], [2, 3], [5, 16]],
+    [[1, 0], [2, 3], [3, 12], [5, 16]],
+    [[1, 0], [2, 3], [3, 14], [5, 17]],
+    [[1, 0], [2, 3], [4, 8], [5, 16]]
+  ]) {
     const disk = await closedLog()
     const list = new LeaderEpochs(wrong.map(([term, first]) => ({ term: term as Term, start: first as Offset })))
     await writeChecked(disk, path, epochsFormatVersion, list.encode())

@@ -27,7 +27,10 @@ t.test('a failed sync cuts what was not durable, and a later power loss keeps wh
   host.append(batchOf(3, 50))
   host.log.flush(host)
   await host.settle(() => host.events.includes('cut'))
-  t.same([host.log.logEndOffset, host.log.durableEndOffset, host.log.refusal, host.log.pendingBytes], [2, 2, 'sync-failed', 0])
+  t.same(
+    [host.log.logEndOffset, host.log.durableEndOffset, host.log.refusal, host.log.pendingBytes],
+    [2, 2, 'sync-failed', 0]
+  )
   t.throws(() => host.append(batchOf(1, 1)), /refuses/)
   await host.settle(() => host.events.includes('ready'))
   host.append(batchOf(1, 60), 2)
@@ -158,10 +161,12 @@ t.test('terms: end offsets, cuts and the entry before the start', async t => {
   t.same([again.log.logStartOffset, again.log.termAt(2 as Offset), again.log.lastTerm], [3, 3, 4])
 })
 
-for (const [what, operation, isPath] of [
-  ['the folder cannot be synced', 'sync-folder', (path: string) => path === directory],
-  ['the new file cannot be looked at', 'look', (path: string) => path.endsWith('2.log')]
-] as const) {
+for (
+  const [what, operation, isPath] of [
+    ['the folder cannot be synced', 'sync-folder', (path: string) => path === directory],
+    ['the new file cannot be looked at', 'look', (path: string) => path.endsWith('2.log')]
+  ] as const
+) {
   t.test(`a roll that fails leaves no file behind: ${what}`, async t => {
     const disk = new FaultyDisk({ chance: seededChance(3) })
     const config = { segmentBytesMax: 3000 }
@@ -192,7 +197,9 @@ t.test('a roll that fails, and whose file cannot be removed, ends the log; what 
   await host.flush()
   let fails = 1
   disk.fault = (operation, path) => {
-    return (operation === 'sync-folder' && fails-- > 0) || (operation === 'remove' && path.endsWith('2.log')) ? 'EIO' : undefined
+    return (operation === 'sync-folder' && fails-- > 0) || (operation === 'remove' && path.endsWith('2.log'))
+      ? 'EIO'
+      : undefined
   }
   host.append(batchOf(1, 1500))
   host.log.flush(host)
@@ -212,7 +219,8 @@ t.test('a repair that cannot open its copy leaves nothing to be closed twice', a
   const host = await LogHost.open({ directory, disk })
   host.append(batchOf(1, 50))
   let fails = 1
-  disk.fault = (operation, path) => (operation === 'sync' && fails-- > 0) || (operation === 'open' && path.endsWith('.log')) ? 'EIO' : undefined
+  disk.fault = (operation, path) =>
+    (operation === 'sync' && fails-- > 0) || (operation === 'open' && path.endsWith('.log')) ? 'EIO' : undefined
   host.log.flush(host)
   await host.settle(() => host.events.includes('broken'))
   await host.log.close()
@@ -254,7 +262,11 @@ t.test('under os a sync claims only the segments that were synced, whatever roll
   host.log.deleteBefore(3 as Offset, host)
   await rest()
   for (let i = 0; i < 2; i++) await put()
-  t.same(host.log.segments.map(segment => segment.base), [0, 2, 4], 'the segment of offset 2 was closed while the sync waited')
+  t.same(
+    host.log.segments.map(segment => segment.base),
+    [0, 2, 4],
+    'the segment of offset 2 was closed while the sync waited'
+  )
   release(segmentOf(0))
   await rest()
   t.equal(host.log.logStartOffset, 0, 'offset 2 is not on the disk yet')
@@ -291,7 +303,11 @@ t.test('under interval a repair removes producer states of what it cuts', async 
   for (let i = 0; i < 3; i++) await put(2)
   const seen: unknown[] = []
   await LogHost.open({
-    directory, disk: disk.kill(), config, bootId: 'a', replay: { snapshot: (bytes, offset) => seen.push([...bytes, offset]), batch: () => seen.push('batch') }
+    directory,
+    disk: disk.kill(),
+    config,
+    bootId: 'a',
+    replay: { snapshot: (bytes, offset) => seen.push([...bytes, offset]), batch: () => seen.push('batch') }
   })
   t.same(seen, [[1, 1], 'batch', 'batch', 'batch'])
 })

@@ -9,7 +9,14 @@ import { batchOf } from './kit.ts'
 
 const blockBytes = 512
 
-interface Stored { readonly base: number, readonly next: number, readonly bytes: Uint8Array, readonly segmentBase: number, readonly position: number, gone: boolean }
+interface Stored {
+  readonly base: number
+  readonly next: number
+  readonly bytes: Uint8Array
+  readonly segmentBase: number
+  readonly position: number
+  gone: boolean
+}
 
 /** Tells which blocks leave the log whose batches are noted here. */
 class WatchedPool extends BlockPool {
@@ -22,7 +29,9 @@ class WatchedPool extends BlockPool {
 
   lost ({ segmentBase, position, endPosition }: Block): void {
     for (const batch of this.batches) {
-      if (batch.segmentBase === segmentBase && batch.position >= position && batch.position < endPosition) batch.gone = true
+      if (batch.segmentBase === segmentBase && batch.position >= position && batch.position < endPosition) {
+        batch.gone = true
+      }
     }
   }
 }
@@ -46,7 +55,9 @@ class Thief implements BlockHolder {
   readonly #pool: BlockPool
   #blocks: Block[] = []
 
-  constructor (pool: BlockPool) { this.#pool = pool }
+  constructor (pool: BlockPool) {
+    this.#pool = pool
+  }
 
   steal (): void {
     const block = this.#pool.take(this)
@@ -58,7 +69,9 @@ class Thief implements BlockHolder {
     for (const block of this.#blocks.splice(0)) this.#pool.give(block)
   }
 
-  blockLost (): void { throw new Error('nothing of it is retired') }
+  blockLost (): void {
+    throw new Error('nothing of it is retired')
+  }
 }
 
 /** An appender as its log drives it, and beside it the plain list of what it was given. */
@@ -79,14 +92,30 @@ class Bench {
     this.thief = new Thief(this.pool)
   }
 
-  get batches (): Stored[] { return this.pool.batches }
+  get batches (): Stored[] {
+    return this.pool.batches
+  }
 
   append (records: number, valueBytes: number): void {
     const bytes = batchOf(records, valueBytes, 1000, String.fromCharCode(97 + this.#end % 26))
     const term = 1 + (this.#end >> 4)
-    this.appender.append(bytes, this.#segmentBase as Offset, this.#position, this.#end as Offset, term as Term, this.#end + records as Offset)
+    this.appender.append(
+      bytes,
+      this.#segmentBase as Offset,
+      this.#position,
+      this.#end as Offset,
+      term as Term,
+      this.#end + records as Offset
+    )
     stamp(bytes, 0, this.#end, term)
-    this.batches.push({ base: this.#end, next: this.#end += records, bytes, segmentBase: this.#segmentBase, position: this.#position, gone: false })
+    this.batches.push({
+      base: this.#end,
+      next: this.#end += records,
+      bytes,
+      segmentBase: this.#segmentBase,
+      position: this.#position,
+      gone: false
+    })
     this.#position += bytes.length
   }
 
@@ -130,7 +159,9 @@ class Bench {
       if (batch.gone && batch.base >= this.#writtenEnd) throw new Error('what is not written cannot be gone')
     }
     // As a follower does it: one message behind the other.
-    for (let i = this.batches.findIndex(({ gone }) => !gone); i >= 0 && i < this.batches.length;) i = this.gather(i, this.batches.length, bytesMax)
+    for (let i = this.batches.findIndex(({ gone }) => !gone); i >= 0 && i < this.batches.length;) {
+      i = this.gather(i, this.batches.length, bytesMax)
+    }
   }
 
   /** @returns the index behind what was gathered */
@@ -144,10 +175,16 @@ class Bench {
     }
     let end = from + 1
     let bytes = this.batches[from]!.bytes.length
-    while (end < until && bytes + this.batches[end]!.bytes.length <= bytesMax) bytes += this.batches[end++]!.bytes.length
+    while (end < until && bytes + this.batches[end]!.bytes.length <= bytesMax) {
+      bytes += this.batches[end++]!.bytes.length
+    }
     const expected = Buffer.concat(this.batches.slice(from, end).map(batch => batch.bytes))
     if (found === undefined) throw new Error(`nothing at ${this.batches[from]!.base}, whose block is there`)
-    if (found.bytes !== bytes || found.endOffset !== this.batches[end - 1]!.next) throw new Error(`${found.bytes} bytes up to ${found.endOffset}, expected ${bytes} up to ${this.batches[end - 1]!.next}`)
+    if (found.bytes !== bytes || found.endOffset !== this.batches[end - 1]!.next) {
+      throw new Error(
+        `${found.bytes} bytes up to ${found.endOffset}, expected ${bytes} up to ${this.batches[end - 1]!.next}`
+      )
+    }
     if (!expected.equals(Buffer.concat(pieces))) throw new Error('other bytes than were appended')
     if (pieces.some(piece => piece.length === 0)) throw new Error('an empty piece')
     return end
@@ -155,11 +192,27 @@ class Bench {
 }
 
 type Step =
-  | { do: 'append', records: number, bytes: number }
-  | { do: 'take-group' } | { do: 'group-done' } | { do: 'roll' } | { do: 'cut' } | { do: 'steal' } | { do: 'give-back' }
+  { do: 'append', records: number, bytes: number } |
+  { do: 'take-group' } |
+  { do: 'group-done' } |
+  { do: 'roll' } |
+  { do: 'cut' } |
+  { do: 'steal' } |
+  { do: 'give-back' }
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 8, arbitrary: fc.record({ do: fc.constant('append' as const), records: fc.integer({ min: 1, max: 3 }), bytes: fc.oneof(fc.integer({ min: 0, max: 60 }), fc.integer({ min: 100, max: 600 }), fc.integer({ min: 500, max: 1700 })) }) },
+  {
+    weight: 8,
+    arbitrary: fc.record({
+      do: fc.constant('append' as const),
+      records: fc.integer({ min: 1, max: 3 }),
+      bytes: fc.oneof(
+        fc.integer({ min: 0, max: 60 }),
+        fc.integer({ min: 100, max: 600 }),
+        fc.integer({ min: 500, max: 1700 })
+      )
+    })
+  },
   { weight: 3, arbitrary: fc.constant({ do: 'take-group' as const }) },
   { weight: 4, arbitrary: fc.constant({ do: 'group-done' as const }) },
   { weight: 1, arbitrary: fc.constant({ do: 'roll' as const }) },
@@ -169,23 +222,46 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 t.test('what is gathered from any batch on is what was appended, or its block is gone', async () => {
-  fc.assert(fc.property(fc.array(step, { minLength: 4, maxLength: 40 }), fc.integer({ min: 2, max: 24 }), fc.double({ min: 0, max: 1, noNaN: true }), fc.integer({ min: 1, max: 6000 }), (steps, blocks, chance, bytesMax) => {
-    const bench = new Bench(blocks)
-    for (const one of steps) {
-      bench.turn++
-      switch (one.do) {
-        case 'append': bench.append(one.records, one.bytes); break
-        case 'take-group': bench.takeGroup(); break
-        case 'group-done': bench.groupDone(); break
-        case 'roll': bench.roll(); break
-        case 'cut': bench.cut(); break
-        case 'steal': bench.thief.steal(); break
-        case 'give-back': bench.thief.giveBack(); break
+  fc.assert(
+    fc.property(
+      fc.array(step, { minLength: 4, maxLength: 40 }),
+      fc.integer({ min: 2, max: 24 }),
+      fc.double({ min: 0, max: 1, noNaN: true }),
+      fc.integer({ min: 1, max: 6000 }),
+      (steps, blocks, chance, bytesMax) => {
+        const bench = new Bench(blocks)
+        for (const one of steps) {
+          bench.turn++
+          switch (one.do) {
+            case 'append':
+              bench.append(one.records, one.bytes)
+              break
+            case 'take-group':
+              bench.takeGroup()
+              break
+            case 'group-done':
+              bench.groupDone()
+              break
+            case 'roll':
+              bench.roll()
+              break
+            case 'cut':
+              bench.cut()
+              break
+            case 'steal':
+              bench.thief.steal()
+              break
+            case 'give-back':
+              bench.thief.giveBack()
+              break
+          }
+          bench.turn++
+          bench.compare(chance, bytesMax)
+        }
       }
-      bench.turn++
-      bench.compare(chance, bytesMax)
-    }
-  }), { numRuns: Number(process.env.LOG_RUNS ?? 300) })
+    ),
+    { numRuns: Number(process.env.LOG_RUNS ?? 300) }
+  )
 })
 
 t.test('a batch that fills its block to the last byte, and one that spreads over many', async t => {
@@ -258,7 +334,13 @@ t.test('what a reader got of the tail is lent too', async t => {
   for (let i = 0; i < 2; i++) bench.append(1, 400)
   bench.takeGroup()
   bench.groupDone()
-  const view = bench.appender.read(bench.batches[0]!.base as Offset, bench.batches[0]!.next as Offset, 1 << 20, true, false)!
+  const view = bench.appender.read(
+    bench.batches[0]!.base as Offset,
+    bench.batches[0]!.next as Offset,
+    1 << 20,
+    true,
+    false
+  )!
   const before = Buffer.from(view)
   for (let i = 0; i < 4; i++) bench.thief.steal()
   t.ok(before.equals(view))

@@ -16,7 +16,11 @@ import { batchOf, type BatchSeen, LogHost, readFrom, readPlan, splitBatches } fr
 const directory = '/data/topics/t-0'
 
 function hidden (offsets: number, bytes: number, timestamp = 1000): Uint8Array {
-  return frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, { type: ControlType.put, offsets, timestampMs: timestamp })
+  return frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, {
+    type: ControlType.put,
+    offsets,
+    timestampMs: timestamp
+  })
 }
 
 /** Ends a transaction: clients need it. */
@@ -25,57 +29,79 @@ const marker = buildBatch({ attributes: 0x30, records: [{ key: Uint8Array.of(0, 
 const isFiller = ({ bytes }: BatchSeen): boolean => hiddenTypeOf(bytes, 0) === ControlType.filler
 
 const kinds = { plain: (offsets: number, bytes: number) => batchOf(offsets, bytes), hidden, marker: () => marker }
-const steps = fc.array(fc.record({
-  kind: fc.constantFrom('plain' as const, 'hidden' as const, 'hidden' as const, 'marker' as const),
-  offsets: fc.integer({ min: 1, max: 5 }),
-  bytes: fc.constantFrom(0, 30, 300, 3000),
-  flush: fc.boolean()
-}), { minLength: 1, maxLength: 40 })
+const steps = fc.array(
+  fc.record({
+    kind: fc.constantFrom('plain' as const, 'hidden' as const, 'hidden' as const, 'marker' as const),
+    offsets: fc.integer({ min: 1, max: 5 }),
+    bytes: fc.constantFrom(0, 30, 300, 3000),
+    flush: fc.boolean()
+  }),
+  { minLength: 1, maxLength: 40 }
+)
 
-t.test('from every offset a client gets all that is visible, in order, and comes to the end', async () => await fc.assert(fc.asyncProperty(
-  steps, fc.constantFrom(1, 500, 4000, 1 << 20), fc.constantFrom(1024, 65536), fc.boolean(),
-  async (steps, maxBytes, blockBytes, reopened) => {
-    const disk = new FaultyDisk()
-    const input = { directory, disk, pool: new BlockPool(4 * blockBytes, blockBytes), config: { segmentBytesMax: 9000, indexIntervalBytes: 500 } }
-    let host = await LogHost.open(input)
-    const terms: number[] = []
-    for (const [index, { kind, offsets, bytes, flush }] of steps.entries()) {
-      host.append(kinds[kind](offsets, bytes), 1 + index)
-      while (terms.length < host.log.logEndOffset) terms.push(1 + index)
-      if (flush) await host.flush()
-    }
-    await host.flush()
-    if (reopened) {
-      await host.log.close()
-      host = await LogHost.open(input)
-    }
-    const reader = new SegmentReader({ disk })
-    const end = host.log.highWatermark
-    const stored: BatchSeen[] = []
-    for (let offset = 0; offset < end; offset = stored.at(-1)!.next) {
-      const plan = host.log.readStored(offset as Offset, 1 << 20, end)!
-      stored.push(...splitBatches(plan.memory?.slice() ?? await readPlan(reader, directory, plan, 1 << 20)))
-    }
-    if (stored.length !== steps.length) throw new Error('replicas get everything')
-    const visible = stored.filter(({ bytes }) => !isHidden(bytes, 0))
-    for (let from = 0; from < end; from++) {
-      const expected = visible.filter(({ next }) => next > from)
-      const seen: BatchSeen[] = []
-      for (let offset = from; offset < end;) {
-        const batches = await readFrom(host, reader, offset, maxBytes)
-        const last = batches.at(-1)
-        if (last === undefined || last.next <= offset) throw new Error(`no way on from ${offset}`)
-        if (batches.some(isFiller)) {
-          const covers = last.base === offset && last.next <= end && leaderEpochOf(last.bytes, 0) === terms[last.next - 1]
-          if (batches.length > 1 || !covers || visible.some(({ base, next }) => base < last.next && next > offset)) throw new Error(`a wrong filler from ${offset} to ${last.next}`)
-        } else seen.push(...batches)
-        offset = last.next
+t.test('from every offset a client gets all that is visible, in order, and comes to the end', async () =>
+  await fc.assert(
+    fc.asyncProperty(
+      steps,
+      fc.constantFrom(1, 500, 4000, 1 << 20),
+      fc.constantFrom(1024, 65536),
+      fc.boolean(),
+      async (steps, maxBytes, blockBytes, reopened) => {
+        const disk = new FaultyDisk()
+        const input = {
+          directory,
+          disk,
+          pool: new BlockPool(4 * blockBytes, blockBytes),
+          config: { segmentBytesMax: 9000, indexIntervalBytes: 500 }
+        }
+        let host = await LogHost.open(input)
+        const terms: number[] = []
+        for (const [index, { kind, offsets, bytes, flush }] of steps.entries()) {
+          host.append(kinds[kind](offsets, bytes), 1 + index)
+          while (terms.length < host.log.logEndOffset) terms.push(1 + index)
+          if (flush) await host.flush()
+        }
+        await host.flush()
+        if (reopened) {
+          await host.log.close()
+          host = await LogHost.open(input)
+        }
+        const reader = new SegmentReader({ disk })
+        const end = host.log.highWatermark
+        const stored: BatchSeen[] = []
+        for (let offset = 0; offset < end; offset = stored.at(-1)!.next) {
+          const plan = host.log.readStored(offset as Offset, 1 << 20, end)!
+          stored.push(...splitBatches(plan.memory?.slice() ?? await readPlan(reader, directory, plan, 1 << 20)))
+        }
+        if (stored.length !== steps.length) throw new Error('replicas get everything')
+        const visible = stored.filter(({ bytes }) => !isHidden(bytes, 0))
+        for (let from = 0; from < end; from++) {
+          const expected = visible.filter(({ next }) => next > from)
+          const seen: BatchSeen[] = []
+          for (let offset = from; offset < end;) {
+            const batches = await readFrom(host, reader, offset, maxBytes)
+            const last = batches.at(-1)
+            if (last === undefined || last.next <= offset) throw new Error(`no way on from ${offset}`)
+            if (batches.some(isFiller)) {
+              const covers = last.base === offset && last.next <= end &&
+                leaderEpochOf(last.bytes, 0) === terms[last.next - 1]
+              if (
+                batches.length > 1 || !covers || visible.some(({ base, next }) => base < last.next && next > offset)
+              ) throw new Error(`a wrong filler from ${offset} to ${last.next}`)
+            } else seen.push(...batches)
+            offset = last.next
+          }
+          if (
+            seen.length !== expected.length ||
+            seen.some(({ bytes }, index) => !Buffer.from(bytes).equals(expected[index]!.bytes))
+          ) throw new Error(`something else than is visible from ${from} on`)
+        }
+        await host.log.close()
+        await reader.close()
       }
-      if (seen.length !== expected.length || seen.some(({ bytes }, index) => !Buffer.from(bytes).equals(expected[index]!.bytes))) throw new Error(`something else than is visible from ${from} on`)
-    }
-    await host.log.close()
-    await reader.close()
-  }), { numRuns: 60 }))
+    ),
+    { numRuns: 60 }
+  ))
 
 t.test('a filler comes after 4 MiB; where the log knows that all up to its end is hidden, one covers it', async t => {
   const disk = new FaultyDisk()
@@ -86,7 +112,9 @@ t.test('a filler comes after 4 MiB; where the log knows that all up to its end i
   await host.flush()
   const ends = async (): Promise<number[]> => {
     const ends = [0]
-    while (ends.at(-1)! < host.log.highWatermark) ends.push((await readFrom(host, reader, ends.at(-1)!, 1 << 20)).at(-1)!.next)
+    while (ends.at(-1)! < host.log.highWatermark) {
+      ends.push((await readFrom(host, reader, ends.at(-1)!, 1 << 20)).at(-1)!.next)
+    }
     return ends
   }
   t.same(await ends(), [0, 1000])
@@ -104,7 +132,8 @@ t.test('the visible end is known of all that was appended, or too high: after a 
   const input = { directory, disk, pool: new BlockPool(4096, 1024) }
   let host = await LogHost.open(input)
   for (const batch of [batchOf(2, 10), hidden(3, 10), batchOf(1, 10), hidden(1, 10)]) host.append(batch)
-  const visibleEnds = (): number[] => Array.from({ length: host.log.logEndOffset + 1 }, (_, end) => host.log.visibleEnd(end as Offset))
+  const visibleEnds = (): number[] =>
+    Array.from({ length: host.log.logEndOffset + 1 }, (_, end) => host.log.visibleEnd(end as Offset))
   t.same(visibleEnds(), [0, 1, 2, 2, 2, 2, 6, 6])
   host.log.flush(host)
   await host.settle(() => host.log.durableEndOffset === 7)
@@ -127,7 +156,14 @@ t.test('the visible end is known of all that was appended, or too high: after a 
 /** Each covers two offsets. */
 const withoutMessages: ReadonlyArray<readonly [string, (timestamp: number) => readonly Uint8Array[]]> = [
   ['hidden batches', timestamp => [hidden(2, 50, timestamp)]],
-  ['markers', timestamp => Array.from({ length: 2 }, () => markerBatch({ producerId: 1, epoch: 0, number: 1, isCommit: true, coordinatorTerm: 1 }, timestamp))]
+  [
+    'markers',
+    timestamp =>
+      Array.from(
+        { length: 2 },
+        () => markerBatch({ producerId: 1, epoch: 0, number: 1, isCommit: true, coordinatorTerm: 1 }, timestamp)
+      )
+  ]
 ]
 for (const [name, batchesOf] of withoutMessages) {
   t.test(`by time ${name} are passed over, also after a restart`, async t => {
@@ -142,7 +178,10 @@ for (const [name, batchesOf] of withoutMessages) {
     for (let again = 0; again < 2; again++) {
       for (let wanted = 0; wanted <= 270; wanted += 5) {
         const nth = Math.ceil(wanted / 30)
-        t.match(await findTimestamp(disk, host.log.timestampPlan(wanted, host.log.logEndOffset)), { offset: 2 + nth * 7, timestamp: nth * 30 })
+        t.match(await findTimestamp(disk, host.log.timestampPlan(wanted, host.log.logEndOffset)), {
+          offset: 2 + nth * 7,
+          timestamp: nth * 30
+        })
       }
       t.equal(await findTimestamp(disk, host.log.timestampPlan(271, host.log.logEndOffset)), undefined)
       t.match(await findTimestamp(disk, host.log.timestampPlan(Infinity, host.log.logEndOffset)), { timestamp: 270 })

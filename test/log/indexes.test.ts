@@ -9,7 +9,14 @@ import { expiredSegments } from '../../src/log/retention.ts'
 import { offsetName, offsetOfName, Segment } from '../../src/log/segment.ts'
 import { TimeIndex } from '../../src/log/time-index.ts'
 
-const steps = fc.array(fc.record({ offset: fc.integer({ min: 1, max: 50 }), position: fc.integer({ min: 1, max: 5000 }), time: fc.integer({ min: 0, max: 20 }) }), { maxLength: 60 })
+const steps = fc.array(
+  fc.record({
+    offset: fc.integer({ min: 1, max: 50 }),
+    position: fc.integer({ min: 1, max: 5000 }),
+    time: fc.integer({ min: 0, max: 20 })
+  }),
+  { maxLength: 60 }
+)
 
 t.test('offset index: floor, truncation, and the way through a file', async () => {
   fc.assert(fc.property(steps, fc.integer({ min: 0, max: 3000 }), (list, probe) => {
@@ -24,7 +31,8 @@ t.test('offset index: floor, truncation, and the way through a file', async () =
     }
     const wanted = model.findLast(entry => entry.offset <= base + probe)?.position ?? 0
     const same = (other: OffsetIndex, entries: typeof model): boolean =>
-      other.count === entries.length && entries.every((entry, i) => other.offsetAt(i) === entry.offset && other.positionAt(i) === entry.position)
+      other.count === entries.length &&
+      entries.every((entry, i) => other.offsetAt(i) === entry.offset && other.positionAt(i) === entry.position)
     const back = OffsetIndex.decode(base, index.encode(0), position + 1)
     if (index.floorPosition(base + probe as Offset) !== wanted || !same(back, model)) return false
     index.truncate(base + probe as Offset)
@@ -67,7 +75,11 @@ t.test('leader epochs: starts, ends, cuts', async t => {
   t.equal(epochs.lastTerm, 0)
   t.equal(epochs.termAt(0 as Offset), undefined)
   for (const [term, start] of [[1, 0], [3, 10], [4, 10], [7, 30]] as const) epochs.assign(term as Term, start as Offset)
-  t.same(epochs.entries, [{ term: 1, start: 0 }, { term: 4, start: 10 }, { term: 7, start: 30 }], 'a term without entries leaves no trace')
+  t.same(
+    epochs.entries,
+    [{ term: 1, start: 0 }, { term: 4, start: 10 }, { term: 7, start: 30 }],
+    'a term without entries leaves no trace'
+  )
   t.equal(epochs.termAt(29 as Offset), 4)
   t.same(epochs.endOf(7 as Term, 44 as Offset), { term: 7, endOffset: 44 })
   t.same(epochs.endOf(5 as Term, 44 as Offset), { term: 4, endOffset: 30 })
@@ -88,7 +100,10 @@ t.test('leader epochs of a log that begins anew', async t => {
   epochs.restart(5 as Term, 20 as Offset)
   t.not(epochs.version, version, 'it is to be written')
   t.same([epochs.termAt(18 as Offset), epochs.termAt(19 as Offset), epochs.lastTerm], [undefined, 5, 5])
-  t.same([epochs.endOf(4 as Term, 20 as Offset), epochs.endOf(5 as Term, 20 as Offset)], [undefined, { term: 5, endOffset: 20 }])
+  t.same(
+    [epochs.endOf(4 as Term, 20 as Offset), epochs.endOf(5 as Term, 20 as Offset)],
+    [undefined, { term: 5, endOffset: 20 }]
+  )
   epochs.truncate(20 as Offset)
   t.equal(epochs.termAt(19 as Offset), 5, 'an empty log that is cut at its end knows it still')
   epochs.assign(5 as Term, 20 as Offset)
@@ -102,15 +117,24 @@ t.test('leader epochs of a log that begins anew', async t => {
 t.test('file names', async t => {
   t.equal(offsetName(42), '00000000000000000042')
   t.equal(offsetOfName('00000000000000000042.log', 'log'), 42)
-  for (const name of ['42.log', '00000000000000000042.logx', '0000000000000000004x.log', '99999999999999999999.log', 'checkpoint']) {
+  for (const name of [
+    '42.log',
+    '00000000000000000042.logx',
+    '0000000000000000004x.log',
+    '99999999999999999999.log',
+    'checkpoint'
+  ]) {
     t.equal(offsetOfName(name, 'log'), undefined, name)
   }
 })
 
 t.test('retention never takes the newest segment, nor what is above the high watermark', async t => {
-  const segments = [0, 10, 20, 30].map((base, i) => Object.assign(new Segment(base as Offset, 0), { size: 100, maxTimestamp: 1000 + i, writtenMs: 1000 + i }))
+  const segments = [0, 10, 20, 30].map((base, i) =>
+    Object.assign(new Segment(base as Offset, 0), { size: 100, maxTimestamp: 1000 + i, writtenMs: 1000 + i })
+  )
   const limits = { hiddenBytes: 0, retentionMs: -1, retentionBytes: -1, limit: 40 as Offset }
-  const count = (more: Partial<typeof limits>, wallMs: number): number => expiredSegments(segments, { ...limits, ...more }, wallMs).count
+  const count = (more: Partial<typeof limits>, wallMs: number): number =>
+    expiredSegments(segments, { ...limits, ...more }, wallMs).count
   t.equal(count({}, 1e9), 0)
   t.equal(count({ retentionMs: 0 }, 1e9), 3)
   t.equal(count({ retentionMs: 500 }, 1502), 2)
@@ -122,7 +146,13 @@ t.test('retention never takes the newest segment, nor what is above the high wat
 t.test('a quota starts so many at once, the others in order', async t => {
   const quota = new IoQuota(2)
   const started: number[] = []
-  for (let i = 0; i < 3000; i++) quota.run({ start: () => { started.push(i) } })
+  for (let i = 0; i < 3000; i++) {
+    quota.run({
+      start: () => {
+        started.push(i)
+      }
+    })
+  }
   t.same(started, [0, 1])
   for (let i = 0; i < 3000; i++) quota.release()
   t.same(started, Array.from({ length: 3000 }, (_, i) => i))

@@ -3,11 +3,25 @@ import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { systemClock } from '../../src/base/clock.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
-import { defaultLogConfig, Log, type LogConfig, type LogEvent, type LogMessage, type LogReplay, type ReadPlan } from '../../src/log/log.ts'
+import {
+  defaultLogConfig,
+  Log,
+  type LogConfig,
+  type LogEvent,
+  type LogMessage,
+  type LogReplay,
+  type ReadPlan
+} from '../../src/log/log.ts'
 import type { SegmentReader } from '../../src/log/segment-reader.ts'
 import type { Disk, DiskFile } from '../../src/disk/disk.ts'
 import { buildBatch } from '../../src/record/records.ts'
-import { batchBytesOf, baseOffsetOf, lastOffsetDeltaOf, maxTimestampOf, nextOffsetOf } from '../../src/record/record-batch.ts'
+import {
+  batchBytesOf,
+  baseOffsetOf,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  nextOffsetOf
+} from '../../src/record/record-batch.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 const patienceMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
@@ -173,7 +187,13 @@ export function splitBatches (bytes: Uint8Array): BatchSeen[] {
   return batches
 }
 
-export function readPlan (reader: SegmentReader, directory: string, plan: ReadPlan, maxBytes: number, minOneBatch = true): Promise<Uint8Array> {
+export function readPlan (
+  reader: SegmentReader,
+  directory: string,
+  plan: ReadPlan,
+  maxBytes: number,
+  minOneBatch = true
+): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     reader.read(directory, plan, maxBytes, minOneBatch, (error, lease) => {
       if (error !== undefined) return reject(error)
@@ -184,13 +204,26 @@ export function readPlan (reader: SegmentReader, directory: string, plan: ReadPl
 }
 
 /** Reads from memory or file, as a partition and a connection would together. */
-export async function readFrom (host: LogHost, reader: SegmentReader, offset: number, maxBytes = 1 << 20, end: number = host.log.highWatermark): Promise<BatchSeen[]> {
+export async function readFrom (
+  host: LogHost,
+  reader: SegmentReader,
+  offset: number,
+  maxBytes = 1 << 20,
+  end: number = host.log.highWatermark
+): Promise<BatchSeen[]> {
   const plan = host.log.read(offset as Offset, maxBytes, end as Offset)
   if (plan === undefined) return []
-  return splitBatches(plan.memory !== undefined ? plan.memory.slice() : await readPlan(reader, host.log.directory, plan, maxBytes))
+  return splitBatches(
+    plan.memory !== undefined ? plan.memory.slice() : await readPlan(reader, host.log.directory, plan, maxBytes)
+  )
 }
 
-export async function readAll (host: LogHost, reader: SegmentReader, from: number = host.log.logStartOffset, maxBytes = 1 << 20): Promise<BatchSeen[]> {
+export async function readAll (
+  host: LogHost,
+  reader: SegmentReader,
+  from: number = host.log.logStartOffset,
+  maxBytes = 1 << 20
+): Promise<BatchSeen[]> {
   const all: BatchSeen[] = []
   for (let offset = from; offset < host.log.highWatermark;) {
     const batches = await readFrom(host, reader, offset, maxBytes)

@@ -28,7 +28,9 @@ class HoldingDisk extends FaultyDisk {
   }
 
   /** How many wait. */
-  get held (): number { return this.#held.length }
+  get held (): number {
+    return this.#held.length
+  }
 
   release (): void {
     this.holds = undefined
@@ -121,7 +123,10 @@ t.test('a sync of the old files that fails does not hide that a log has begun an
   await host.settle(() => host.events.some(event => event !== 'none'))
   await rest(host)
   t.same(host.events, ['none', 'truncated'])
-  t.same([host.log.refusal, host.log.logStartOffset, host.log.logEndOffset, host.log.lastTerm], [undefined, 100, 100, 7])
+  t.same(
+    [host.log.refusal, host.log.logStartOffset, host.log.logEndOffset, host.log.lastTerm],
+    [undefined, 100, 100, 7]
+  )
   for (let i = 0; i < 2; i++) host.append(batchOf(1, 50), 8)
   await host.flush()
   host.log.maintain(2000, host)

@@ -13,32 +13,73 @@ import { batchOf, type BatchSeen, LogHost, readAll, readFrom } from './kit.ts'
 const directory = '/data/topics/t-0'
 
 type Step =
-  | { do: 'append', records: number, bytes: number }
-  | { do: 'flush' } | { do: 'start-flush' } | { do: 'checkpoint' } | { do: 'maintain' }
-  | { do: 'read', at: number, maxBytes: number }
-  | { do: 'truncate', at: number, older: boolean } | { do: 'delete', at: number } | { do: 'retention' }
-  | { do: 'configure', flush: FlushMode }
-  | { do: 'crash' } | { do: 'kill' } | { do: 'close' } | { do: 'fail-sync' } | { do: 'fill' }
+  { do: 'append', records: number, bytes: number } |
+  { do: 'flush' } |
+  { do: 'start-flush' } |
+  { do: 'checkpoint' } |
+  { do: 'maintain' } |
+  { do: 'read', at: number, maxBytes: number } |
+  { do: 'truncate', at: number, older: boolean } |
+  { do: 'delete', at: number } |
+  { do: 'retention' } |
+  { do: 'configure', flush: FlushMode } |
+  { do: 'crash' } |
+  { do: 'kill' } |
+  { do: 'close' } |
+  { do: 'fail-sync' } |
+  { do: 'fill' }
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 12, arbitrary: fc.record({ do: fc.constant('append' as const), records: fc.integer({ min: 1, max: 9 }), bytes: fc.oneof(fc.integer({ min: 0, max: 300 }), fc.integer({ min: 500, max: 3000 })) }) },
+  {
+    weight: 12,
+    arbitrary: fc.record({
+      do: fc.constant('append' as const),
+      records: fc.integer({ min: 1, max: 9 }),
+      bytes: fc.oneof(fc.integer({ min: 0, max: 300 }), fc.integer({ min: 500, max: 3000 }))
+    })
+  },
   { weight: 6, arbitrary: fc.constant({ do: 'flush' as const }) },
   { weight: 3, arbitrary: fc.constant({ do: 'start-flush' as const }) },
   { weight: 2, arbitrary: fc.constant({ do: 'checkpoint' as const }) },
   { weight: 2, arbitrary: fc.constant({ do: 'maintain' as const }) },
-  { weight: 4, arbitrary: fc.record({ do: fc.constant('read' as const), at: fc.double({ min: 0, max: 1, noNaN: true }), maxBytes: fc.integer({ min: 1, max: 20000 }) }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('truncate' as const), at: fc.double({ min: 0, max: 1, noNaN: true }), older: fc.boolean() }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('delete' as const), at: fc.double({ min: 0, max: 1, noNaN: true }) }) },
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      do: fc.constant('read' as const),
+      at: fc.double({ min: 0, max: 1, noNaN: true }),
+      maxBytes: fc.integer({ min: 1, max: 20000 })
+    })
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constant('truncate' as const),
+      at: fc.double({ min: 0, max: 1, noNaN: true }),
+      older: fc.boolean()
+    })
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({ do: fc.constant('delete' as const), at: fc.double({ min: 0, max: 1, noNaN: true }) })
+  },
   { weight: 1, arbitrary: fc.constant({ do: 'retention' as const }) },
   { weight: 2, arbitrary: fc.constant({ do: 'crash' as const }) },
   { weight: 2, arbitrary: fc.constant({ do: 'kill' as const }) },
   { weight: 1, arbitrary: fc.constant({ do: 'close' as const }) },
   { weight: 1, arbitrary: fc.constant({ do: 'fail-sync' as const }) },
   { weight: 1, arbitrary: fc.constant({ do: 'fill' as const }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('configure' as const), flush: fc.constantFrom('always' as const, 'interval' as const, 'os' as const) }) }
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constant('configure' as const),
+      flush: fc.constantFrom('always' as const, 'interval' as const, 'os' as const)
+    })
+  }
 )
 
-interface ModelBatch extends BatchSeen { readonly term: number }
+interface ModelBatch extends BatchSeen {
+  readonly term: number
+}
 
 class Model {
   batches: ModelBatch[] = []
@@ -72,7 +113,15 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
   let fill = 0
   let nowMs = 0
   let configuredEnd = 0
-  let config = { flush, segmentBytesMax: 6000, indexIntervalBytes: 700, flushIntervalMs: 5, retentionMs: -1, retentionBytes: 9000, segmentMs: 1e15 }
+  let config = {
+    flush,
+    segmentBytesMax: 6000,
+    indexIntervalBytes: 700,
+    flushIntervalMs: 5,
+    retentionMs: -1,
+    retentionBytes: 9000,
+    segmentMs: 1e15
+  }
   let host = await LogHost.open({ directory, disk, pool, config, bootId: 'boot1' })
   let reader = new SegmentReader({ disk, filesMax: 3, bufferBytesMax: 65536 })
 
@@ -86,7 +135,12 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       pool: new BlockPool(16 * 1024, 1024),
       config,
       bootId: `boot${boot}`,
-      replay: { snapshot () {}, batch: bytes => { replayed.push(bytes.length) } }
+      replay: {
+        snapshot () {},
+        batch: bytes => {
+          replayed.push(bytes.length)
+        }
+      }
     })
     const end = host.log.logEndOffset
     const kept = lossy ? model.syncedEnd : model.durableEnd
@@ -94,7 +148,9 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
     // What was refused and not yet cut may come back, like anything that nobody was told about.
     model.batches.push(...model.ghosts)
     model.ghosts = []
-    if (end > model.end || (end !== model.start && !model.batches.some(batch => batch.next === end) && end !== 0)) fail()
+    if (end > model.end || (end !== model.start && !model.batches.some(batch => batch.next === end) && end !== 0)) {
+      fail()
+    }
     model.cutTo(end)
     configuredEnd = 0
     if (host.log.logStartOffset > end) fail()
@@ -105,12 +161,18 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
     await compareAll()
     term = ++newestTerm
   }
-  const fail = (): never => { throw new Error('log and model differ') }
+  const fail = (): never => {
+    throw new Error('log and model differ')
+  }
   const compareAll = async (): Promise<void> => {
     const seen = await readAll(host, reader)
-    const expected = model.batches.filter(batch => batch.next > host.log.logStartOffset && batch.base < host.log.highWatermark)
+    const expected = model.batches.filter(batch =>
+      batch.next > host.log.logStartOffset && batch.base < host.log.highWatermark
+    )
     if (seen.length !== expected.length) throw new Error(`${seen.length} batches, expected ${expected.length}`)
-    seen.forEach((batch, index) => { if (!Buffer.from(batch.bytes).equals(expected[index]!.bytes)) fail() })
+    seen.forEach((batch, index) => {
+      if (!Buffer.from(batch.bytes).equals(expected[index]!.bytes)) fail()
+    })
   }
   const settleRefusal = async (): Promise<void> => {
     for (let i = 0; i < 50 && host.log.refusal !== undefined; i++) {
@@ -136,14 +198,19 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       model.cutTo(host.log.logEndOffset)
     }
     model.durableEnd = Math.max(Math.min(model.durableEnd, model.end), host.log.durableEndOffset)
-    if (flush === 'always' && host.log.durableEndOffset > configuredEnd) model.syncedEnd = Math.max(model.syncedEnd, host.log.durableEndOffset)
+    if (flush === 'always' && host.log.durableEndOffset > configuredEnd) {
+      model.syncedEnd = Math.max(model.syncedEnd, host.log.durableEndOffset)
+    }
     host.log.advanceHighWatermark(host.log.durableEndOffset)
   }
 
   for (const one of steps) {
     host.drain()
     syncModel()
-    if (host.log.refusal !== undefined) { await settleRefusal(); syncModel() }
+    if (host.log.refusal !== undefined) {
+      await settleRefusal()
+      syncModel()
+    }
     switch (one.do) {
       case 'append': {
         const batch = batchOf(one.records, one.bytes, 1000 + fill, String.fromCharCode(97 + fill++ % 26))
@@ -157,16 +224,30 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
         host.log.flush(host)
         await host.settle(() => host.log.durableEndOffset === host.log.logEndOffset || host.log.refusal !== undefined)
         break
-      case 'start-flush': host.log.flush(host); host.drain(); break
-      case 'checkpoint': host.log.checkpoint(host, { offset: host.log.durableEndOffset, bytes: new Uint8Array(3) }); host.drain(); break
-      case 'maintain': host.log.maintain(nowMs += 10, host); host.drain(); break
+      case 'start-flush':
+        host.log.flush(host)
+        host.drain()
+        break
+      case 'checkpoint':
+        host.log.checkpoint(host, { offset: host.log.durableEndOffset, bytes: new Uint8Array(3) })
+        host.drain()
+        break
+      case 'maintain':
+        host.log.maintain(nowMs += 10, host)
+        host.drain()
+        break
       case 'read': {
         const offset = Math.floor(host.log.logStartOffset + one.at * (host.log.highWatermark - host.log.logStartOffset))
         const seen = await readFrom(host, reader, offset, one.maxBytes)
-        if (offset >= host.log.highWatermark) { if (seen.length > 0) fail(); break }
+        if (offset >= host.log.highWatermark) {
+          if (seen.length > 0) fail()
+          break
+        }
         const from = model.batches.findIndex(batch => batch.next > offset)
         if (seen.length === 0) throw new Error(`nothing at ${offset}`)
-        seen.forEach((batch, index) => { if (!Buffer.from(batch.bytes).equals(model.batches[from + index]!.bytes)) fail() })
+        seen.forEach((batch, index) => {
+          if (!Buffer.from(batch.bytes).equals(model.batches[from + index]!.bytes)) fail()
+        })
         if (seen.length > 1 && seen.reduce((sum, batch) => sum + batch.bytes.length, 0) > one.maxBytes) fail()
         if (seen.at(-1)!.next > host.log.highWatermark) fail()
         break
@@ -177,7 +258,9 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
         const offset = candidates[Math.floor(one.at * (candidates.length - 1))]!
         host.log.truncate(offset as Offset, host)
         await host.settle(() => host.log.refusal !== 'truncating')
-        if (host.log.refusal === undefined && host.log.logEndOffset !== offset) throw new Error(`end ${host.log.logEndOffset}, expected ${offset}`)
+        if (host.log.refusal === undefined && host.log.logEndOffset !== offset) {
+          throw new Error(`end ${host.log.logEndOffset}, expected ${offset}`)
+        }
         model.durableEnd = Math.min(model.durableEnd, offset)
         model.syncedEnd = Math.min(model.syncedEnd, offset)
         if (host.log.refusal === undefined) model.cutTo(host.log.logEndOffset)
@@ -187,7 +270,9 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
         break
       }
       case 'delete': {
-        const offset = Math.floor(host.log.logStartOffset + one.at * (host.log.highWatermark - host.log.logStartOffset)) as Offset
+        const offset = Math.floor(
+          host.log.logStartOffset + one.at * (host.log.highWatermark - host.log.logStartOffset)
+        ) as Offset
         disk.fault = undefined
         host.log.deleteBefore(offset, host)
         for (let i = 0; i < 5 && host.log.logStartOffset < offset; i++) {
@@ -256,8 +341,13 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
       }
     }
     for (const batch of model.batches) {
-      if (batch.next > host.log.logStartOffset && host.log.termAt(batch.base as Offset) !== batch.term && host.log.refusal === undefined && batch.next <= host.log.logEndOffset) {
-        throw new Error(`term of ${batch.base}: ${host.log.termAt(batch.base as Offset)}, expected ${batch.term as Term}`)
+      if (
+        batch.next > host.log.logStartOffset && host.log.termAt(batch.base as Offset) !== batch.term &&
+        host.log.refusal === undefined && batch.next <= host.log.logEndOffset
+      ) {
+        throw new Error(
+          `term of ${batch.base}: ${host.log.termAt(batch.base as Offset)}, expected ${batch.term as Term}`
+        )
       }
     }
   }
@@ -275,9 +365,12 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
 for (const flush of ['always', 'interval', 'os'] as const) {
   t.test(`a log with flush ${flush} is an array of batches`, async t => {
     const runs = Number(process.env.LOG_RUNS ?? 150)
-    await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 60 }), fc.integer(), async (steps, seed) => {
-      await runSteps(steps, flush, seed)
-    }), { numRuns: runs })
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 60 }), fc.integer(), async (steps, seed) => {
+        await runSteps(steps, flush, seed)
+      }),
+      { numRuns: runs }
+    )
     t.pass('no difference')
   })
 }

@@ -3,9 +3,20 @@ import t from 'tap'
 import { ReadThrottle } from '../../src/log/read-throttle.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 
-function setUp (bytesPerSecond: number): { readonly scheduler: VirtualScheduler, readonly throttle: ReadThrottle, readonly begun: Array<{ readonly name: number, readonly ms: number }>, readonly read: (name: number, bytes?: number, bytesMax?: number) => boolean } {
+function setUp (
+  bytesPerSecond: number
+): {
+  readonly scheduler: VirtualScheduler
+  readonly throttle: ReadThrottle
+  readonly begun: Array<{ readonly name: number, readonly ms: number }>
+  readonly read: (name: number, bytes?: number, bytesMax?: number) => boolean
+} {
   const scheduler = new VirtualScheduler()
-  const throttle = new ReadThrottle({ bytesPerSecond, clock: scheduler.clock, every: (periodMs, callback) => scheduler.every(periodMs, callback) })
+  const throttle = new ReadThrottle({
+    bytesPerSecond,
+    clock: scheduler.clock,
+    every: (periodMs, callback) => scheduler.every(periodMs, callback)
+  })
   const begun: Array<{ readonly name: number, readonly ms: number }> = []
   return {
     scheduler,
@@ -27,7 +38,9 @@ t.test('in no time more is read than the rate allows, and not much less; one aft
     for (const [last, { ms: to }] of begun.entries()) {
       const bytes = (last - first + 1) * 10_000
       // Besides what the rate allows: what had been saved up, and one read.
-      if (last >= first && bytes > (to - from) * 100 + 10_000 + 10_000) t.fail(`${bytes} bytes from ${from} to ${to} ms`)
+      if (last >= first && bytes > (to - from) * 100 + 10_000 + 10_000) {
+        t.fail(`${bytes} bytes from ${from} to ${to} ms`)
+      }
     }
   }
   t.ok(begun.at(-1)!.ms - begun[0]!.ms <= 10_000, 'all of it within the time that it takes')

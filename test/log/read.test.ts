@@ -15,9 +15,17 @@ import { batchOf, type BatchSeen, CountingDisk, LogHost, readAll, readFrom, read
 
 const directory = '/data/topics/t-0'
 
-async function filled (pool: BlockPool, config = {}): Promise<{ disk: FaultyDisk, host: LogHost, reader: SegmentReader, all: BatchSeen[] }> {
+async function filled (
+  pool: BlockPool,
+  config = {}
+): Promise<{ disk: FaultyDisk, host: LogHost, reader: SegmentReader, all: BatchSeen[] }> {
   const disk = new FaultyDisk()
-  const host = await LogHost.open({ directory, disk, pool, config: { segmentBytesMax: 5000, indexIntervalBytes: 500, ...config } })
+  const host = await LogHost.open({
+    directory,
+    disk,
+    pool,
+    config: { segmentBytesMax: 5000, indexIntervalBytes: 500, ...config }
+  })
   for (let i = 0; i < 60; i++) {
     host.append(batchOf(1 + i % 3, [0, 30, 200, 900][i % 4]!, 10_000 + i * 10, String.fromCharCode(97 + i % 26)))
     if (i % 5 === 4) await host.flush()
@@ -27,7 +35,12 @@ async function filled (pool: BlockPool, config = {}): Promise<{ disk: FaultyDisk
   return { disk, host, reader, all: await readAll(host, reader) }
 }
 
-for (const [name, pool] of [['much memory', new BlockPool(1 << 20, 65536)], ['little memory', new BlockPool(2048, 1024)]] as const) {
+for (
+  const [name, pool] of [
+    ['much memory', new BlockPool(1 << 20, 65536)],
+    ['little memory', new BlockPool(2048, 1024)]
+  ] as const
+) {
   t.test(`every offset, many sizes: ${name}`, async t => {
     const { host, reader, all } = await filled(pool)
     t.equal(all.length, 60)
@@ -61,7 +74,9 @@ t.test('a read ends at the given offset, and without minOneBatch only what fits 
 t.test('memory of blocks is bounded and shared by use', async t => {
   const disk = new FaultyDisk()
   const pool = new BlockPool(64 * 1024, 4096)
-  const hosts = await Promise.all(Array.from({ length: 100 }, (_, i) => LogHost.open({ directory: `/data/topics/t-${i}`, disk, pool })))
+  const hosts = await Promise.all(
+    Array.from({ length: 100 }, (_, i) => LogHost.open({ directory: `/data/topics/t-${i}`, disk, pool }))
+  )
   for (let round = 0; round < 5; round++) {
     for (const host of hosts) {
       host.append(batchOf(1, 100))
@@ -85,7 +100,12 @@ t.test('reads that the page cache answers are made at once; a disk that becomes 
   let readMs = 0.1
   const made: string[] = []
   const disk = new FaultyDisk()
-  const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 100_000 }, pool: new BlockPool(4096, 1024) })
+  const host = await LogHost.open({
+    directory,
+    disk,
+    config: { segmentBytesMax: 100_000 },
+    pool: new BlockPool(4096, 1024)
+  })
   for (let i = 0; i < 100; i++) {
     host.append(batchOf(1, 2000))
     await host.flush()
@@ -105,7 +125,10 @@ t.test('reads that the page cache answers are made at once; a disk that becomes 
   const reader = new SegmentReader({ disk: slow, clock: { wallMs: () => 0, monotonicMs: () => now } })
   const read = async (): Promise<string> => {
     made.length = 0
-    t.ok((await readPlan(reader, directory, host.log.read(0 as Offset, 10_000, host.log.highWatermark)!, 10_000)).length > 0)
+    t.ok(
+      (await readPlan(reader, directory, host.log.read(0 as Offset, 10_000, host.log.highWatermark)!, 10_000)).length >
+        0
+    )
     return made.join()
   }
   t.equal(await read(), 'pool', 'nothing is known of the file')
@@ -154,7 +177,9 @@ t.test('leases beyond the bound are small and never wait', async t => {
 t.test('a file that was replaced is noticed', async t => {
   const { host, reader } = await filled(new BlockPool(2048, 1024))
   const plan = host.log.read(0 as Offset, 10, host.log.highWatermark)!
-  await t.rejects(readPlan(reader, directory, { ...plan, fileId: plan.fileId + 1000 } as ReadPlan, 10), { code: 'ESTALE' })
+  await t.rejects(readPlan(reader, directory, { ...plan, fileId: plan.fileId + 1000 } as ReadPlan, 10), {
+    code: 'ESTALE'
+  })
   await t.rejects(readPlan(reader, '/data/topics/none', plan, 10), { code: 'ENOENT' })
   reader.forget(directory)
   t.equal(reader.openFiles, 0)
@@ -181,19 +206,24 @@ interface HeldOpen {
   readonly disk: CountingDisk
   readonly reader: SegmentReader
   /** Reads the closed first segment of log 0, 1 or 2 and tells whether its own bytes came. */
-  read (log: number): Promise<boolean>
+  read(log: number): Promise<boolean>
   readonly reads: Promise<boolean>[]
   /** The index may be read. */
-  release (): void
+  release(): void
   /** Of the reader: those in its cache, and all. */
-  openFiles (): number[]
+  openFiles(): number[]
 }
 
 /** A reader that keeps one file, and has two reads waiting for the index of log 0 until `release`. */
 async function heldOpen (): Promise<HeldOpen> {
   const disk = new CountingDisk()
   const plans = await Promise.all([0, 1, 2].map(async log => {
-    const host = await LogHost.open({ directory: `/data/topics/t-${log}`, disk, pool: new BlockPool(2048, 1024), config: { segmentBytesMax: 5000, indexIntervalBytes: 500 } })
+    const host = await LogHost.open({
+      directory: `/data/topics/t-${log}`,
+      disk,
+      pool: new BlockPool(2048, 1024),
+      config: { segmentBytesMax: 5000, indexIntervalBytes: 500 }
+    })
     for (let i = 0; i < 12; i++) host.append(batchOf(1, 900, 1000, String(log)))
     await host.flush()
     await setImmediate()
@@ -211,7 +241,14 @@ async function heldOpen (): Promise<HeldOpen> {
   const reads = [read(0), read(0)]
   await setImmediate()
   disk.indexGate = undefined
-  return { disk, reader, read, reads, release: gate.resolve, openFiles: () => [reader.openFiles, disk.openFiles - before] }
+  return {
+    disk,
+    reader,
+    read,
+    reads,
+    release: gate.resolve,
+    openFiles: () => [reader.openFiles, disk.openFiles - before]
+  }
 }
 
 t.test('a file that others push out of the cache while its index is read is still open for its readers', async t => {
@@ -258,7 +295,12 @@ t.test('a segment that was closed, cut, written on and closed again is read by i
   for (const reopened of [false, true]) {
     const disk = new FaultyDisk()
     const reader = new SegmentReader({ disk })
-    const input = { directory, disk, pool: new BlockPool(2048, 1024), config: { segmentBytesMax: 5000, indexIntervalBytes: 300 } }
+    const input = {
+      directory,
+      disk,
+      pool: new BlockPool(2048, 1024),
+      config: { segmentBytesMax: 5000, indexIntervalBytes: 300 }
+    }
     let host = await LogHost.open(input)
     const put = async (sizes: readonly number[]): Promise<void> => {
       for (const size of sizes) host.append(batchOf(1, size))
@@ -268,7 +310,9 @@ t.test('a segment that was closed, cut, written on and closed again is read by i
     }
     const read = async (): Promise<number[]> => {
       const bases: number[] = []
-      for (let offset = 0; offset < host.log.logEndOffset; offset++) bases.push((await readFrom(host, reader, offset, 1, host.log.logEndOffset))[0]?.base ?? -1)
+      for (let offset = 0; offset < host.log.logEndOffset; offset++) {
+        bases.push((await readFrom(host, reader, offset, 1, host.log.logEndOffset))[0]?.base ?? -1)
+      }
       return bases
     }
     const all = (): number[] => Array.from({ length: host.log.logEndOffset }, (_, offset) => offset)
@@ -293,16 +337,28 @@ t.test('by time: the first record at or after, and the youngest', async t => {
   const disk = new FaultyDisk()
   const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 1000, indexIntervalBytes: 200 } })
   const times = [5, 9, 7, 30, 20, 25, 40, 40, 35, 50]
-  for (const time of times) host.append(buildBatch({ records: [{ value: 'a'.repeat(90) }, { value: 'b', timestampDelta: 2 }], timestamp: time }))
+  for (const time of times) {
+    host.append(
+      buildBatch({ records: [{ value: 'a'.repeat(90) }, { value: 'b', timestampDelta: 2 }], timestamp: time })
+    )
+  }
   await host.flush()
   const flat = times.flatMap(time => [time, time + 2])
   for (let again = 0; again < 2; again++) {
     for (let wanted = 0; wanted < 60; wanted++) {
       const expected = flat.findIndex(time => time >= wanted)
       const found = await findTimestamp(disk, host.log.timestampPlan(wanted, host.log.logEndOffset))
-      t.same(found, expected < 0 ? undefined : { offset: expected, timestamp: flat[expected], leaderEpoch: 1 }, `at ${wanted}`)
+      t.same(
+        found,
+        expected < 0 ? undefined : { offset: expected, timestamp: flat[expected], leaderEpoch: 1 },
+        `at ${wanted}`
+      )
     }
-    t.same(await findTimestamp(disk, host.log.timestampPlan(Infinity, host.log.logEndOffset)), { offset: 19, timestamp: 52, leaderEpoch: 1 })
+    t.same(await findTimestamp(disk, host.log.timestampPlan(Infinity, host.log.logEndOffset)), {
+      offset: 19,
+      timestamp: 52,
+      leaderEpoch: 1
+    })
   }
   await host.log.close()
   const again = await LogHost.open({ directory, disk, config: { segmentBytesMax: 1000, indexIntervalBytes: 200 } })
@@ -367,14 +423,18 @@ t.test('retention by bytes and time', async t => {
 t.test('pieces of a file come one behind the other, and what is not there is 0', async t => {
   const { host, reader } = await filled(new BlockPool(2048, 1024), { segmentBytesMax: 1 << 20 })
   const plan = { ...host.log.readStored(0 as Offset, 0, host.log.highWatermark)!, memory: undefined }
-  const read = async (pieces: ReadonlyArray<{ position: number, bytes: number }>): Promise<Buffer> => await new Promise(resolve => {
-    reader.readPieces(directory, plan, pieces, bytes => resolve(Buffer.from(bytes)))
-  })
+  const read = async (pieces: ReadonlyArray<{ position: number, bytes: number }>): Promise<Buffer> =>
+    await new Promise(resolve => {
+      reader.readPieces(directory, plan, pieces, bytes => resolve(Buffer.from(bytes)))
+    })
   const file = await read([{ position: 0, bytes: plan.bytes }])
   t.ok(file.some(byte => byte !== 0))
   const pieces = Array.from({ length: 100 }, (_, i) => ({ position: i * 7919 % (plan.bytes - 50), bytes: i % 50 }))
   const wanted = Buffer.concat(pieces.map(({ position, bytes }) => file.subarray(position, position + bytes)))
   t.same(await read(pieces), wanted)
-  t.same(await read([{ position: plan.bytes + 10, bytes: 4 }, { position: 0, bytes: 61 }]), Buffer.concat([Buffer.alloc(4), file.subarray(0, 61)]))
+  t.same(
+    await read([{ position: plan.bytes + 10, bytes: 4 }, { position: 0, bytes: 61 }]),
+    Buffer.concat([Buffer.alloc(4), file.subarray(0, 61)])
+  )
   t.same(await read([]), Buffer.alloc(0))
 })

@@ -14,7 +14,9 @@ const directory = '/data/topics/t-0'
 const path = `${directory}/00000000000000000000.log`
 
 /** A log of three batches that was killed: offsets 0-1, 2-4, 5. */
-async function killedLog (config: Partial<LogConfig> = {}): Promise<{ disk: FaultyDisk, bytes: Uint8Array, ends: number[] }> {
+async function killedLog (
+  config: Partial<LogConfig> = {}
+): Promise<{ disk: FaultyDisk, bytes: Uint8Array, ends: number[] }> {
   const disk = new FaultyDisk({ chance: seededChance(1) })
   const host = await LogHost.open({ directory, disk, config, bootId: 'a' })
   const ends: number[] = []
@@ -28,7 +30,14 @@ async function killedLog (config: Partial<LogConfig> = {}): Promise<{ disk: Faul
 }
 
 function open (disk: FaultyDisk, bootId = 'a'): ReturnType<typeof Log.open> {
-  return Log.open({ directory, disk, pool: new BlockPool(65536, 4096), clock: systemClock, config: defaultLogConfig, bootId })
+  return Log.open({
+    directory,
+    disk,
+    pool: new BlockPool(65536, 4096),
+    clock: systemClock,
+    config: defaultLogConfig,
+    bootId
+  })
 }
 
 t.test('every length of a torn tail leaves the whole batches before it', async t => {
@@ -153,7 +162,8 @@ t.test('records of a closed segment are found by time, whatever a kill left of i
   for (const { name, count, closedAt, full = false } of cases) {
     const disk = new FaultyDisk({ chance: seededChance(1) })
     const config = { segmentBytesMax: count * batchOf(1, 10).length, indexIntervalBytes: 64, retentionMs: 1e9 }
-    const open = async (from: FaultyDisk): Promise<LogHost> => await LogHost.open({ directory, disk: from, config, bootId: 'a' })
+    const open = async (from: FaultyDisk): Promise<LogHost> =>
+      await LogHost.open({ directory, disk: from, config, bootId: 'a' })
     let host = await open(disk)
     for (let i = 0; i <= count; i++) {
       if (i === closedAt) {
@@ -178,8 +188,12 @@ t.test('records of a closed segment are found by time, whatever a kill left of i
     const again = await open(after)
     t.equal(again.log.segments.length, 2)
     const wanted = [0, 1, count - 1, count]
-    const found = async (): Promise<unknown[]> => await Promise.all(wanted.map(async offset =>
-      (await findTimestamp(after, again.log.timestampPlan(1000 + offset, again.log.logEndOffset)))?.offset))
+    const found = async (): Promise<unknown[]> =>
+      await Promise.all(
+        wanted.map(async offset =>
+          (await findTimestamp(after, again.log.timestampPlan(1000 + offset, again.log.logEndOffset)))?.offset
+        )
+      )
     t.same(await found(), wanted, name)
     again.log.applyRetention(2000, again)
     await again.settle(() => again.idle)

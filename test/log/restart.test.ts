@@ -11,13 +11,31 @@ const directory = '/data/topics/t-0'
 const states = Uint8Array.of(1, 2, 3)
 const restart = { offset: 100 as Offset, previousTerm: 7 as Term, states }
 
-interface Opened { readonly host: LogHost, readonly disk: FaultyDisk, readonly snapshots: Uint8Array[], readonly replayed: number[] }
+interface Opened {
+  readonly host: LogHost
+  readonly disk: FaultyDisk
+  readonly snapshots: Uint8Array[]
+  readonly replayed: number[]
+}
 
 async function open (disk: FaultyDisk, bootId: string, config: Partial<LogConfig> = {}): Promise<Opened> {
   const snapshots: Uint8Array[] = []
   const replayed: number[] = []
-  const replay = { snapshot: (bytes: Uint8Array) => { snapshots.push(new Uint8Array(bytes)) }, batch: (bytes: Uint8Array) => { replayed.push(bytes.length) } }
-  const host = await LogHost.open({ directory, disk, bootId, replay, config: { segmentBytesMax: 700, indexIntervalBytes: 300, ...config } })
+  const replay = {
+    snapshot: (bytes: Uint8Array) => {
+      snapshots.push(new Uint8Array(bytes))
+    },
+    batch: (bytes: Uint8Array) => {
+      replayed.push(bytes.length)
+    }
+  }
+  const host = await LogHost.open({
+    directory,
+    disk,
+    bootId,
+    replay,
+    config: { segmentBytesMax: 700, indexIntervalBytes: 300, ...config }
+  })
   return { host, disk, snapshots, replayed }
 }
 
@@ -36,9 +54,18 @@ async function filled (seed: number, config: Partial<LogConfig> = {}): Promise<O
 
 async function compareNew ({ host, snapshots, replayed }: Opened, test: Test): Promise<void> {
   const { log } = host
-  test.same([log.logStartOffset, log.firstOffset, log.logEndOffset, log.durableEndOffset, log.highWatermark], [100, 100, 100, 100, 100])
-  test.same([log.lastTerm, log.termAt(99 as Offset), log.termAt(98 as Offset), log.termAt(100 as Offset)], [7, 7, undefined, undefined])
-  test.same([log.epochEndOffset(7 as Term), log.epochEndOffset(9 as Term)], [{ term: 7, endOffset: 100 }, { term: 7, endOffset: 100 }])
+  test.same(
+    [log.logStartOffset, log.firstOffset, log.logEndOffset, log.durableEndOffset, log.highWatermark],
+    [100, 100, 100, 100, 100]
+  )
+  test.same(
+    [log.lastTerm, log.termAt(99 as Offset), log.termAt(98 as Offset), log.termAt(100 as Offset)],
+    [7, 7, undefined, undefined]
+  )
+  test.same(
+    [log.epochEndOffset(7 as Term), log.epochEndOffset(9 as Term)],
+    [{ term: 7, endOffset: 100 }, { term: 7, endOffset: 100 }]
+  )
   test.equal(log.epochEndOffset(6 as Term), undefined)
   test.same([log.snapshotOffset, log.pendingBytes, log.refusal], [100, 0, undefined])
   test.same([snapshots, replayed], [[states], []])
@@ -50,14 +77,29 @@ async function useNew ({ host, disk }: Opened, test: Test, config: Partial<LogCo
   await host.flush()
   const seen = await readAll(host, new SegmentReader({ disk }))
   // What was not synced may go with the machine's power, but not with the process.
-  const again = await open(config.flush === undefined || config.flush === 'always' ? disk.crash() : disk.kill(), 'z', config)
+  const again = await open(
+    config.flush === undefined || config.flush === 'always' ? disk.crash() : disk.kill(),
+    'z',
+    config
+  )
   const { log } = again.host
   const terms = [99, 105, 106].map(offset => log.termAt(offset as Offset))
   log.advanceHighWatermark(112 as Offset)
   const found = await readAll(again.host, new SegmentReader({ disk: again.disk }))
-  const isSame = found.length === seen.length && found.every(({ bytes }, i) => Buffer.from(bytes).equals(seen[i]!.bytes))
+  const isSame = found.length === seen.length &&
+    found.every(({ bytes }, i) => Buffer.from(bytes).equals(seen[i]!.bytes))
   test.strictSame(
-    [seen.length, seen[0]!.base, log.logStartOffset, log.logEndOffset, log.lastTerm, terms, again.snapshots, again.replayed.length, isSame],
+    [
+      seen.length,
+      seen[0]!.base,
+      log.logStartOffset,
+      log.logEndOffset,
+      log.lastTerm,
+      terms,
+      again.snapshots,
+      again.replayed.length,
+      isSame
+    ],
     [6, 100, 100, 112, 8, [7, 7, 8], [states], 6, true]
   )
 }
@@ -69,7 +111,12 @@ t.test('a log begins anew', async t => {
   t.throws(() => host.append(batchOf(1, 1)), /refuses/)
   await host.waitFor('truncated')
   await compareNew({ host, disk, snapshots: [states], replayed: [] }, t)
-  t.same((await disk.list(directory)), ['00000000000000000100.log', '00000000000000000100.snapshot', 'checkpoint', 'leader-epochs'])
+  t.same(await disk.list(directory), [
+    '00000000000000000100.log',
+    '00000000000000000100.snapshot',
+    'checkpoint',
+    'leader-epochs'
+  ])
   await useNew({ host, disk, snapshots: [], replayed: [] }, t)
 })
 
@@ -157,13 +204,23 @@ t.test('a removal of old files that comes late harms nothing', async t => {
 async function operationsOf (flush: FlushMode): Promise<number> {
   const { host, disk } = await filled(7, { flush })
   let count = 0
-  disk.fault = () => { count++; return undefined }
+  disk.fault = () => {
+    count++
+    return undefined
+  }
   host.log.restart(restart, host)
   await host.waitFor('truncated')
   return count
 }
 
-for (const [flush, end, step] of [['always', 'kill', 0], ['always', 'crash', 1], ['always', 'fail', 2], ['os', 'kill', 0]] as const) {
+for (
+  const [flush, end, step] of [
+    ['always', 'kill', 0],
+    ['always', 'crash', 1],
+    ['always', 'fail', 2],
+    ['os', 'kill', 0]
+  ] as const
+) {
   t.test(`a log that begins anew, with flush ${flush}, when the disk comes to a ${end} at any moment`, async t => {
     const operations = await operationsOf(flush)
     t.ok(operations > 20, `${operations} moments`)
@@ -184,7 +241,15 @@ for (const [flush, end, step] of [['always', 'kill', 0], ['always', 'crash', 1],
       } else next = end === 'kill' ? disk.kill() : disk.crash()
       const again = { ...await open(next, end === 'crash' ? 'b' : 'a', { flush }), disk: next }
       const { log } = again.host
-      const found = [log.logStartOffset, log.logEndOffset, log.lastTerm, log.termAt(99 as Offset), log.snapshotOffset, again.snapshots, again.replayed.length]
+      const found = [
+        log.logStartOffset,
+        log.logEndOffset,
+        log.lastTerm,
+        log.termAt(99 as Offset),
+        log.snapshotOffset,
+        again.snapshots,
+        again.replayed.length
+      ]
       if (log.logEndOffset === 100) {
         anew++
         t.strictSame(found, [100, 100, 7, 7, 100, [states], 0])

@@ -31,7 +31,14 @@ async function keptAfter (t: Test, stored: Uint8Array, days: readonly number[], 
   const expired: Expired[] = []
   const open = async (): Promise<LogHost> => {
     const opened = await Log.open({
-      directory: '/log', disk, pool: new BlockPool(1 << 20), config, clock: { ...systemClock, wallMs: () => clock.now }, onExpired: one => { expired.push(one) }
+      directory: '/log',
+      disk,
+      pool: new BlockPool(1 << 20),
+      config,
+      clock: { ...systemClock, wallMs: () => clock.now },
+      onExpired: one => {
+        expired.push(one)
+      }
     })
     if (opened.state === 'damaged') throw new Error(opened.damage.reason)
     return new LogHost(opened.log)
@@ -55,24 +62,45 @@ async function keptAfter (t: Test, stored: Uint8Array, days: readonly number[], 
     await host.settle(() => host.idle)
     kept.push(host.log.logStartOffset === 0)
   }
-  t.same(expired.map(({ segments, records, tooOld }) => [segments, records, tooOld]), kept.includes(false) ? [[1, lastOffsetDeltaOf(stored, 0) + 1, 1]] : [])
+  t.same(
+    expired.map(({ segments, records, tooOld }) => [segments, records, tooOld]),
+    kept.includes(false) ? [[1, lastOffsetDeltaOf(stored, 0) + 1, 1]] : []
+  )
   await host.log.close()
   return kept
 }
 
 const cases: ReadonlyArray<[name: string, input: BatchInput, maxTimestamp: number, kept: readonly boolean[]]> = [
-  ['a record of now beside one of long ago, which alone is in the header', { timestamp: written - 30 * day, records: [{ value: 'old' }, { value: 'new', timestampDelta: 30 * day }] }, written - 30 * day, [true, true, false]],
+  [
+    'a record of now beside one of long ago, which alone is in the header',
+    { timestamp: written - 30 * day, records: [{ value: 'old' }, { value: 'new', timestampDelta: 30 * day }] },
+    written - 30 * day,
+    [true, true, false]
+  ],
   ['records without a time', { timestamp: -1, records: [{ value: 'a' }] }, 0, [true, true, false]],
-  ['a record of next year', { timestamp: written + 365 * day, records: [{ value: 'a' }] }, written + 365 * day, [true, true, false]],
+  ['a record of next year', { timestamp: written + 365 * day, records: [{ value: 'a' }] }, written + 365 * day, [
+    true,
+    true,
+    false
+  ]],
   ['a record of now', { timestamp: written, records: [{ value: 'a' }] }, written, [true, true, false]],
-  ['a record that was old when it came', { timestamp: written - 30 * day, records: [{ value: 'a' }] }, written - 30 * day, [false, false, false]]
+  [
+    'a record that was old when it came',
+    { timestamp: written - 30 * day, records: [{ value: 'a' }] },
+    written - 30 * day,
+    [false, false, false]
+  ]
 ]
 
 for (const [name, input, maxTimestamp, kept] of cases) {
   t.test(`${name}: when it is too old`, async t => {
     for (const codec of [Codec.none, Codec.zstd]) {
       for (const reopened of [false, true]) {
-        t.same(await keptAfter(t, batch(input, codec, maxTimestamp), [0, 6.9, 7.1], reopened), kept, `codec ${codec}, ${reopened ? 'opened anew' : 'still open'}`)
+        t.same(
+          await keptAfter(t, batch(input, codec, maxTimestamp), [0, 6.9, 7.1], reopened),
+          kept,
+          `codec ${codec}, ${reopened ? 'opened anew' : 'still open'}`
+        )
       }
     }
   })

@@ -21,7 +21,17 @@ async function filled (disk: FaultyDisk): Promise<LogHost> {
 
 async function replayed (disk: FaultyDisk): Promise<{ readonly host: LogHost, readonly bases: number[] }> {
   const bases: number[] = []
-  const host = await LogHost.open({ directory, disk, config, replay: { snapshot () {}, batch: bytes => { bases.push(baseOffsetOf(bytes, 0)) } } })
+  const host = await LogHost.open({
+    directory,
+    disk,
+    config,
+    replay: {
+      snapshot () {},
+      batch: bytes => {
+        bases.push(baseOffsetOf(bytes, 0))
+      }
+    }
+  })
   return { host, bases }
 }
 
@@ -36,16 +46,27 @@ t.test('a start in the middle of a batch: readers begin there, replicas where th
   t.equal(log.readStored(5 as Offset, 1000, 24 as Offset), undefined)
   const reader = new SegmentReader({ disk })
   const plan = log.readStored(6 as Offset, 1000, 12 as Offset)!
-  t.same(splitBatches(await readPlan(reader, directory, { ...plan, memory: undefined }, 1000)).map(({ base }) => base), [6, 9])
+  t.same(
+    splitBatches(await readPlan(reader, directory, { ...plan, memory: undefined }, 1000)).map(({ base }) => base),
+    [6, 9]
+  )
   const pieces: Uint8Array[] = []
   t.equal(log.gather(6 as Offset, 9 as Offset, 1000, pieces)?.endOffset, 9)
-  t.same([log.termAt(5 as Offset), log.termAt(6 as Offset), log.termAt(4 as Offset)], [2, 3, 2], 'the terms reach back to the entry before the file')
+  t.same(
+    [log.termAt(5 as Offset), log.termAt(6 as Offset), log.termAt(4 as Offset)],
+    [2, 3, 2],
+    'the terms reach back to the entry before the file'
+  )
   t.same(log.epochEndOffset(2 as Term), { term: 2, endOffset: 6 })
   t.equal(log.epochEndOffset(1 as Term), undefined)
 })
 
 t.test('retention finds nothing where all that was written is deleted, and what follows waits for its file', async t => {
-  const host = await LogHost.open({ directory, disk: new FaultyDisk({ chance: seededChance(7) }), config: { ...config, retentionMs: 1000 } })
+  const host = await LogHost.open({
+    directory,
+    disk: new FaultyDisk({ chance: seededChance(7) }),
+    config: { ...config, retentionMs: 1000 }
+  })
   const { log } = host
   for (let i = 0; i < 4; i++) host.append(batchOf(3, 30, 1000))
   await host.flush()
@@ -118,7 +139,11 @@ t.test('files below the start that an earlier run did not get to remove are no p
   again.log.maintain(1000, again)
   await again.waitFor('none')
   t.notOk(again.log.needsUpkeep)
-  t.notOk((await after.list(directory)).some(name => name.startsWith('00000000000000000000') || name.startsWith('00000000000000000006')))
+  t.notOk(
+    (await after.list(directory)).some(name =>
+      name.startsWith('00000000000000000000') || name.startsWith('00000000000000000006')
+    )
+  )
 })
 
 t.test('what is below the start was committed, also when the checkpoint is lost that said so', async t => {
@@ -134,7 +159,8 @@ t.test('what is below the start was committed, also when the checkpoint is lost 
 
 t.test('a snapshot of what may be cut is not counted on, and never takes the place of one that may be', async t => {
   const disk = new FaultyDisk({ chance: seededChance(6) })
-  const snapshots = async (): Promise<number[]> => (await disk.list(directory)).filter(name => name.endsWith('.snapshot')).map(name => Number(name.slice(0, 20)))
+  const snapshots = async (): Promise<number[]> =>
+    (await disk.list(directory)).filter(name => name.endsWith('.snapshot')).map(name => Number(name.slice(0, 20)))
   const states = Uint8Array.of(1)
   const first = await filled(disk)
   await first.log.close(states)

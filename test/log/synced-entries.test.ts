@@ -8,10 +8,15 @@ import { batchOf, LogHost } from './kit.ts'
 
 const directory = '/data/topics/t-0'
 
-async function opened (flush: FlushMode, seed = 1): Promise<{ host: LogHost, disk: FaultyDisk, append: (count: number) => void }> {
+async function opened (
+  flush: FlushMode,
+  seed = 1
+): Promise<{ host: LogHost, disk: FaultyDisk, append: (count: number) => void }> {
   const disk = new FaultyDisk({ chance: seededChance(seed) })
   const host = await LogHost.open({ directory, disk, config: { flush, segmentBytesMax: 1500 }, bootId: 'a' })
-  const append = (count: number): void => { for (let i = 0; i < count; i++) host.append(batchOf(1, 200)) }
+  const append = (count: number): void => {
+    for (let i = 0; i < count; i++) host.append(batchOf(1, 200))
+  }
   return { host, disk, append }
 }
 
@@ -76,11 +81,19 @@ t.test('`always` that becomes `os` while the entry waits behind a write', async 
   let holds = false
   const disk = new FaultyDisk({
     chance: seededChance(1),
-    schedule: (delayMs, work) => { if (delayMs > 0) held.push(work); else queueMicrotask(work) },
+    schedule: (delayMs, work) => {
+      if (delayMs > 0) held.push(work)
+      else queueMicrotask(work)
+    },
     delayMs: (operation, path) => holds && operation === 'write' && path.endsWith('.log') ? 1 : 0
   })
   const host = await LogHost.open({ directory, disk, config: { flush: 'always' }, bootId: 'a' })
-  const rest = async (): Promise<void> => { for (let i = 0; i < 30; i++) { await setImmediate(); host.drain() } }
+  const rest = async (): Promise<void> => {
+    for (let i = 0; i < 30; i++) {
+      await setImmediate()
+      host.drain()
+    }
+  }
   holds = true
   host.append(batchOf(1, 50))
   host.log.flush(host)

@@ -14,12 +14,14 @@ const directory = '/data/topics/t-0'
 const segmentBase = 0 as Offset
 const term = 1 as Term
 
-for (const [what, sizes] of [
-  ['small', Array.from({ length: 9000 }, () => 1000)],
-  ['of 100 KB', Array.from({ length: 150 }, () => 100_000)],
-  ['larger than a group, among others', [10, 6_000_000, 100_000, 5_000_000, 4_000_000, 300_000, 9_000_000, 10]],
-  ['of all sizes', Array.from({ length: 400 }, (_, i) => 100 + (i * 7919) % 90_000)]
-] as const) {
+for (
+  const [what, sizes] of [
+    ['small', Array.from({ length: 9000 }, () => 1000)],
+    ['of 100 KB', Array.from({ length: 150 }, () => 100_000)],
+    ['larger than a group, among others', [10, 6_000_000, 100_000, 5_000_000, 4_000_000, 300_000, 9_000_000, 10]],
+    ['of all sizes', Array.from({ length: 400 }, (_, i) => 100 + (i * 7919) % 90_000)]
+  ] as const
+) {
   t.test(`all batches of a group begin within its bound: ${what}`, async t => {
     const appender = new Appender(new BlockPool(64 << 20))
     let position = 0
@@ -59,7 +61,9 @@ for (let seed = 1; seed <= 8; seed++) {
   t.test(`power that is lost before a large group is synced leaves a sound log, seed ${seed}`, async t => {
     let syncs = Infinity
     // A sync too many never ends: what it was to cover stays in the page cache.
-    const schedule = (delayMs: number, work: () => void): void => { if (delayMs === 0) queueMicrotask(work) }
+    const schedule = (delayMs: number, work: () => void): void => {
+      if (delayMs === 0) queueMicrotask(work)
+    }
     const disk = new FaultyDisk({ chance: seededChance(seed), schedule })
     const pool = new BlockPool(64 << 20)
     const host = await LogHost.open({ directory, disk, pool, bootId: 'a' })
@@ -75,7 +79,14 @@ for (let seed = 1; seed <= 8; seed++) {
     }
     const durable = host.log.durableEndOffset
     t.ok(durable < 151, `${durable} were told to be durable`)
-    const again = await Log.open({ directory, disk: disk.crash(), pool, clock: systemClock, config: defaultLogConfig, bootId: 'b' })
+    const again = await Log.open({
+      directory,
+      disk: disk.crash(),
+      pool,
+      clock: systemClock,
+      config: defaultLogConfig,
+      bootId: 'b'
+    })
     t.equal(again.state, 'ready')
     if (again.state === 'ready') t.ok(again.log.logEndOffset >= durable)
   })

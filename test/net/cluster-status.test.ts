@@ -2,8 +2,12 @@ import t from 'tap'
 import { clusterStatus, ownPartitions } from '../../src/net/cluster-status.ts'
 import { brokerImage, clusterImage, partitionImage } from './kafka/network-kit.ts'
 
-const cluster = clusterImage([brokerImage(2, { fenced: true }), brokerImage(1, { rack: 'a' }), brokerImage(3)], { controller: 3 as never, featureLevel: 2 })
-const topic = (name: string, partitions: unknown): never => ({ name, id: name.repeat(32), config: {}, partitions }) as never
+const cluster = clusterImage([brokerImage(2, { fenced: true }), brokerImage(1, { rack: 'a' }), brokerImage(3)], {
+  controller: 3 as never,
+  featureLevel: 2
+})
+const topic = (name: string, partitions: unknown): never =>
+  ({ name, id: name.repeat(32), config: {}, partitions }) as never
 
 t.test('brokers with what they hold and lead, partitions with what they lack', async t => {
   const status = clusterStatus(cluster, [
@@ -15,9 +19,45 @@ t.test('brokers with what they hold and lead, partitions with what they lack', a
   ])
   t.match(status, { controller: 3, featureLevel: 2, partitions: 3, leaderless: 1, underReplicated: 2, reassigning: 0 })
   t.strictSame(status.brokers, [
-    { nodeId: 1, name: 'broker-1', host: 'host-1', port: 9001, raftHost: 'raft-1', raftPort: 8001, rack: 'a', state: 'live', replicas: 2, leaders: 1, behind: 0 },
-    { nodeId: 2, name: 'broker-2', host: 'host-2', port: 9002, raftHost: 'raft-2', raftPort: 8002, rack: null, state: 'fenced', replicas: 1, leaders: 0, behind: 1 },
-    { nodeId: 3, name: 'broker-3', host: 'host-3', port: 9003, raftHost: 'raft-3', raftPort: 8003, rack: null, state: 'live', replicas: 2, leaders: 1, behind: 0 }
+    {
+      nodeId: 1,
+      name: 'broker-1',
+      host: 'host-1',
+      port: 9001,
+      raftHost: 'raft-1',
+      raftPort: 8001,
+      rack: 'a',
+      state: 'live',
+      replicas: 2,
+      leaders: 1,
+      behind: 0
+    },
+    {
+      nodeId: 2,
+      name: 'broker-2',
+      host: 'host-2',
+      port: 9002,
+      raftHost: 'raft-2',
+      raftPort: 8002,
+      rack: null,
+      state: 'fenced',
+      replicas: 1,
+      leaders: 0,
+      behind: 1
+    },
+    {
+      nodeId: 3,
+      name: 'broker-3',
+      host: 'host-3',
+      port: 9003,
+      raftHost: 'raft-3',
+      raftPort: 8003,
+      rack: null,
+      state: 'live',
+      replicas: 2,
+      leaders: 1,
+      behind: 0
+    }
   ])
   t.strictSame(status.topics.map(({ name, partitions }) => [name, partitions]), [
     ['a', [
@@ -54,6 +94,13 @@ t.test('what a broker says of the partitions that it holds', async t => {
 
 t.test('an empty cluster', async t => {
   t.strictSame(clusterStatus(clusterImage([], { controller: -1 as never, featureLevel: 0 }), []), {
-    controller: null, featureLevel: 0, brokers: [], partitions: 0, leaderless: 0, underReplicated: 0, reassigning: 0, topics: []
+    controller: null,
+    featureLevel: 0,
+    brokers: [],
+    partitions: 0,
+    leaderless: 0,
+    underReplicated: 0,
+    reassigning: 0,
+    topics: []
   })
 })

@@ -30,8 +30,12 @@ class Owner implements ConnectionOwner {
     return true
   }
 
-  handleHttp (connection: Connection): void { connection.destroy('http') }
-  handleDirty (connection: Connection): void { setImmediate(() => connection.flush()) }
+  handleHttp (connection: Connection): void {
+    connection.destroy('http')
+  }
+  handleDirty (connection: Connection): void {
+    setImmediate(() => connection.flush())
+  }
   handleClosed (connection: Connection): void {
     this.closed = connection.closeReason
     this.onClosed()
@@ -49,12 +53,28 @@ async function setUp (options: { requestBytesMax?: number, poolBytes?: number, s
     reusePort: false,
     onError: () => {},
     accept: (handle, remote) => connections.push(new Connection({
-      id: 1, handle, remote, owner, limits: { requestBytesMax: options.requestBytesMax ?? 32 << 20, unsentBytesMax: 1 << 20 }, shared, pool, joiner: new WriteJoiner(16384)
+      id: 1,
+      handle,
+      remote,
+      owner,
+      limits: { requestBytesMax: options.requestBytesMax ?? 32 << 20, unsentBytesMax: 1 << 20 },
+      shared,
+      pool,
+      joiner: new WriteJoiner(16384)
     }))
   })
   const client = net.connect(listener.port, '127.0.0.1')
   await Promise.all([once(client, 'connect'), until(() => connections.length === 1)])
-  return { owner, pool, client, connections, close: () => { client.destroy(); listener.close() } }
+  return {
+    owner,
+    pool,
+    client,
+    connections,
+    close: () => {
+      client.destroy()
+      listener.close()
+    }
+  }
 }
 
 function frame (size: number, fill: number): Buffer {
@@ -65,7 +85,11 @@ function frame (size: number, fill: number): Buffer {
 
 async function framesOf (owner: Owner, count: number): Promise<void> {
   if (owner.frames.length >= count) return
-  await new Promise<void>(resolve => { owner.onFrame = () => { if (owner.frames.length >= count) resolve() } })
+  await new Promise<void>(resolve => {
+    owner.onFrame = () => {
+      if (owner.frames.length >= count) resolve()
+    }
+  })
 }
 
 t.test('frames of all sizes, cut anywhere, arrive whole and in order', async t => {
@@ -120,7 +144,9 @@ t.test('a connection that ends while it waits for memory takes none when there i
   await until(() => connections[0]!.takeTraffic().read > 0)
   connections[0]!.destroy('enough')
   connections[0]!.resume()
-  await new Promise<void>(resolve => { owner.onClosed = resolve })
+  await new Promise<void>(resolve => {
+    owner.onClosed = resolve
+  })
   pool.release(held)
   t.equal(pool.lentBytes, 0)
   t.equal(owner.frames.length, 0)
@@ -144,7 +170,9 @@ t.test('a connection for whose request there is not even room to wait is closed'
   // Refused first: what stands in line for memory then is a frame that is offered again.
   owner.refusals = 1
   owner.onRefused = connection => connection.resume()
-  const closed = new Promise<void>(resolve => { owner.onClosed = resolve })
+  const closed = new Promise<void>(resolve => {
+    owner.onClosed = resolve
+  })
   client.write(frame(300, 8))
   await closed
   t.match(owner.closed, /no memory left/)
@@ -163,7 +191,9 @@ t.test('frames that are not admitted one after the other stay where they are', a
     connection.resume()
   }
   // Each frame that is taken makes the next one wait.
-  owner.onFrame = () => { owner.refusals = 1 }
+  owner.onFrame = () => {
+    owner.refusals = 1
+  }
   client.write(Buffer.concat(Array.from({ length: 50 }, (_, i) => frame(20, i))))
   await framesOf(owner, 50)
   t.same(owner.frames.map(bytes => bytes[0]), Array.from({ length: 50 }, (_, i) => i), 'in order, each once')
@@ -176,7 +206,9 @@ t.test('frames that are not admitted one after the other stay where they are', a
 
 t.test('a client that speaks TLS is named as such', async t => {
   const { owner, client, close } = await setUp()
-  const closed = new Promise<void>(resolve => { owner.onClosed = resolve })
+  const closed = new Promise<void>(resolve => {
+    owner.onClosed = resolve
+  })
   tls.connect({ socket: client }).on('error', () => {})
   await closed
   t.match(owner.closed, /^the client speaks TLS/)
@@ -186,7 +218,9 @@ t.test('a client that speaks TLS is named as such', async t => {
 t.test('a length that is too large or negative closes the connection, whatever was promised', async t => {
   for (const size of [1001, 0x7fffffff, -1, -0x80000000]) {
     const { owner, pool, client, close } = await setUp({ requestBytesMax: 1000 })
-    const closed = new Promise<void>(resolve => { owner.onClosed = resolve })
+    const closed = new Promise<void>(resolve => {
+      owner.onClosed = resolve
+    })
     const bytes = Buffer.alloc(8)
     bytes.writeInt32BE(size)
     client.on('error', () => {})
@@ -206,7 +240,9 @@ t.test('a length that lies costs no more memory than what came', async t => {
   client.write(head)
   await until(() => connections[0]!.midFrame)
   t.ok(pool.lentBytes <= 2 << 20)
-  const closed = new Promise<void>(resolve => { owner.onClosed = resolve })
+  const closed = new Promise<void>(resolve => {
+    owner.onClosed = resolve
+  })
   client.destroy()
   await closed
   t.equal(pool.lentBytes, 0)
@@ -253,17 +289,29 @@ t.test('answers leave together at the flush, and memory is given back when they 
   const received: Buffer[] = []
   client.on('data', chunk => received.push(chunk as Buffer))
   connections[0]!.write(Buffer.from('abc'))
-  connections[0]!.lend({ release: () => { released++ } })
+  connections[0]!.lend({
+    release: () => {
+      released++
+    }
+  })
   connections[0]!.write(Buffer.from('def'))
   while (Buffer.concat(received).length < 6) await once(client, 'data')
   t.equal(Buffer.concat(received).toString(), 'abcdef')
   t.equal(released, 1)
-  connections[0]!.lend({ release: () => { released++ } })
+  connections[0]!.lend({
+    release: () => {
+      released++
+    }
+  })
   connections[0]!.write(Buffer.from('x'))
   connections[0]!.destroy('')
   await once(client, 'close')
   t.equal(released, 2, 'also when the connection ends first')
-  connections[0]!.lend({ release: () => { released++ } })
+  connections[0]!.lend({
+    release: () => {
+      released++
+    }
+  })
   connections[0]!.write(Buffer.from('x'))
   t.equal(released, 3, 'and when it has ended before')
   close()

@@ -20,7 +20,15 @@ class Reader {
   /** Bytes read so far. */
   taken = 0
 
-  constructor ({ sharedBytes = 1000, poolBytes = 1 << 20, frameBytesMax = 100 << 20, claimBytesMax = 100 << 20, pool = new FramePool(poolBytes) } = {}) {
+  constructor (
+    {
+      sharedBytes = 1000,
+      poolBytes = 1 << 20,
+      frameBytesMax = 100 << 20,
+      claimBytesMax = 100 << 20,
+      pool = new FramePool(poolBytes)
+    } = {}
+  ) {
     this.pool = pool
     this.cutter = new FrameCutter({
       shared: new Uint8Array(sharedBytes),
@@ -37,8 +45,12 @@ class Reader {
           this.frames.push(Buffer.from(bytes.subarray(start, end)))
           return this.frames.length < this.wanted ? 'taken' : 'enough'
         },
-        misfit: size => { this.broke = `a frame of ${size} bytes` },
-        starved: () => { this.broke = 'no memory' },
+        misfit: size => {
+          this.broke = `a frame of ${size} bytes`
+        },
+        starved: () => {
+          this.broke = 'no memory'
+        },
         resume: () => {
           this.resumed++
           this.waits = false
@@ -102,7 +114,7 @@ t.test('one frame, cut at every place', async t => {
   }
 })
 
-t.test('a length that is no frame\'s, or above the bound of the moment', async t => {
+t.test("a length that is no frame's, or above the bound of the moment", async t => {
   for (const size of [0, 7, -1, -0x80000000, 1001, 0x7fffffff]) {
     const reader = new Reader({ frameBytesMax: 1000 })
     const head = Buffer.alloc(20)

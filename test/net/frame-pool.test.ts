@@ -60,7 +60,11 @@ t.test('who has left is not called, and what those who wait keep is bounded', as
   const pool = new FramePool(64 * 1024)
   const held = pool.acquire(60_000)!
   const called: string[] = []
-  const waiter = (name: string): FrameWaiter => ({ memoryFree: () => { called.push(name) } })
+  const waiter = (name: string): FrameWaiter => ({
+    memoryFree: () => {
+      called.push(name)
+    }
+  })
   const [first, second, third] = [waiter('first'), waiter('second'), waiter('third')]
   t.ok(pool.wait(first, 1000, 60_000))
   t.notOk(pool.wait(second, 1000, 10_000), 'together they would keep more than the bound')
@@ -77,7 +81,15 @@ t.test('a request larger than the bound gets its turn, however many small ones c
   const pool = new FramePool(64 * 1024)
   let lent = pool.acquire(1000)!
   let large: Uint8Array | undefined
-  t.ok(pool.wait({ memoryFree: () => { large = pool.acquire(1_000_000) } }, 1_000_000, 0))
+  t.ok(pool.wait(
+    {
+      memoryFree: () => {
+        large = pool.acquire(1_000_000)
+      }
+    },
+    1_000_000,
+    0
+  ))
   let small = 0
   // There is always one more before the last one comes back.
   for (let next; (next = pool.acquire(1000)) !== undefined && small < 10_000; small++) {
@@ -93,7 +105,11 @@ t.test('whom the first in line holds up is called once it has its turn, or has g
   for (const leaves of [false, true]) {
     const pool = new FramePool(64 * 1024)
     const [half, other] = [pool.acquire(32_000)!, pool.acquire(16_000)!]
-    const first: FrameWaiter = { memoryFree: () => { pool.release(pool.acquire(60_000)!) } }
+    const first: FrameWaiter = {
+      memoryFree: () => {
+        pool.release(pool.acquire(60_000)!)
+      }
+    }
     pool.wait(first, 60_000, 0)
     for (let i = 0; i < 998; i++) pool.release(pool.acquire(1000)!)
     let calls = 0

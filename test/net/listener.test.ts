@@ -9,7 +9,9 @@ t.test('a connection that cannot be accepted is reported, and the next one is ta
   const servers: net.Server[] = []
   const listen = net.Server.prototype.listen
   // Node's own server, to do to it what the system does when no file descriptor is left.
-  t.teardown(() => { net.Server.prototype.listen = listen })
+  t.teardown(() => {
+    net.Server.prototype.listen = listen
+  })
   net.Server.prototype.listen = function (this: net.Server, ...args: [handle: unknown]) {
     servers.push(this)
     return listen.apply(this, args)
@@ -35,8 +37,12 @@ t.test('a connection that cannot be accepted is reported, and the next one is ta
 
 t.test('a port is reserved without letting anybody in, and only if nobody listens on it', async t => {
   const listen = net.Server.prototype.listen
-  t.teardown(() => { net.Server.prototype.listen = listen })
-  net.Server.prototype.listen = () => { throw new Error('it listens') }
+  t.teardown(() => {
+    net.Server.prototype.listen = listen
+  })
+  net.Server.prototype.listen = () => {
+    throw new Error('it listens')
+  }
   const port = await reservePort('127.0.0.1', 0)
   t.equal(await reservePort('127.0.0.1', port), port, 'it is free again')
   net.Server.prototype.listen = listen

@@ -6,18 +6,30 @@ import { groupsTopic, internalConfig } from '../../src/base/domain/internal-topi
 import { MetadataCache, noPartition, openPartition } from '../../src/net/metadata-cache.ts'
 import { partitionImage } from './kafka/network-kit.ts'
 
-const image = (id: string, name: string, config = {}): TopicImage => ({ id: id as TopicImage['id'], name, config, partitions: [partitionImage()] })
+const image = (id: string, name: string, config = {}): TopicImage => ({
+  id: id as TopicImage['id'],
+  name,
+  config,
+  partitions: [partitionImage()]
+})
 
 t.test('a topic that is renamed makes room for another one of that name', async t => {
   for (const inOrder of [true, false]) {
     const cache = new MetadataCache()
     cache.change({ kind: 'metadata-changed', topics: [image('1', 'a')], deleted: [], cluster: null })
     const topics = [image('1', 'b'), image('2', 'a')]
-    cache.change({ kind: 'metadata-changed', topics: inOrder ? topics : topics.toReversed(), deleted: [], cluster: null })
+    cache.change({
+      kind: 'metadata-changed',
+      topics: inOrder ? topics : topics.toReversed(),
+      deleted: [],
+      cluster: null
+    })
     t.same([cache.byName('a')?.id, cache.byName('b')?.id, [...cache.topics()].length], ['2', '1', 2])
   }
   const cache = new MetadataCache()
-  for (const name of ['a', 'b']) cache.change({ kind: 'metadata-changed', topics: [image('1', name)], deleted: [], cluster: null })
+  for (const name of ['a', 'b']) {
+    cache.change({ kind: 'metadata-changed', topics: [image('1', name)], deleted: [], cluster: null })
+  }
   t.equal(cache.byName('a'), undefined)
 })
 

@@ -13,7 +13,14 @@ const broker = await openBroker(t)
 /** Returns the files that went into the bundle. */
 async function bundle (contents: string, format: Format, outfile: string): Promise<string[]> {
   const { metafile, warnings } = await build({
-    stdin: { contents, resolveDir: root }, absWorkingDir: root, bundle: true, platform: 'node', format, outfile, metafile: true, logLevel: 'silent'
+    stdin: { contents, resolveDir: root },
+    absWorkingDir: root,
+    bundle: true,
+    platform: 'node',
+    format,
+    outfile,
+    metafile: true,
+    logLevel: 'silent'
   })
   // A bundler says nothing about code in node_modules, where the package is for its users.
   t.same(warnings.filter(({ id }) => id !== 'empty-import-meta'), [])
@@ -61,7 +68,11 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const folder = await temporaryFolder(t)
     const file = join(folder, `client.${ending}`)
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
-    t.same(inputs.filter(path => !/^(<stdin>$|src\/(base|client|protocol|record)\/)/.test(path)), [], 'no broker and no package')
+    t.same(
+      inputs.filter(path => !/^(<stdin>$|src\/(base|client|protocol|record)\/)/.test(path)),
+      [],
+      'no broker and no package'
+    )
     t.equal(await run(file, `zstd-${format}`, 'zstd'), 'hello\n')
     t.match(await run(file, `lz4-${format}`, 'lz4'), /^INVALID_CONFIG .*lz4-napi cannot be loaded: Cannot find module/)
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))

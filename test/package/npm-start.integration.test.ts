@@ -9,12 +9,21 @@ import { temporaryFolder } from '../broker/kit.ts'
 t.test('SIGTERM to npm stops the broker in order', async t => {
   const dataDir = join(await temporaryFolder(t), 'data')
   const child = spawn('npm', ['start', '--silent', '--', '--bind-port', '0', '--threads', '1', '--data-dir', dataDir], {
-    cwd: resolve(import.meta.dirname, '../..'), env: { ...process.env, NODE_OPTIONS: '' }, stdio: ['ignore', 'pipe', 'ignore'], detached: true
+    cwd: resolve(import.meta.dirname, '../..'),
+    env: { ...process.env, NODE_OPTIONS: '' },
+    stdio: ['ignore', 'pipe', 'ignore'],
+    detached: true
   })
-  t.teardown(() => { try { process.kill(-child.pid!, 'SIGKILL') } catch {} })
+  t.teardown(() => {
+    try {
+      process.kill(-child.pid!, 'SIGKILL')
+    } catch {}
+  })
   const ended = once(child, 'close')
   let output = ''
-  for await (const text of child.stdout.setEncoding('utf8').iterator({ destroyOnReturn: false })) if (/is ready on/.test(output += text)) break
+  for await (const text of child.stdout.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
+    if (/is ready on/.test(output += text)) break
+  }
   child.stdout.resume()
   child.kill('SIGTERM')
   // stdout closes when the last process that has it is gone: a broker left behind would keep this waiting.

@@ -10,9 +10,15 @@ import { temporaryFolder } from '../broker/kit.ts'
 const root = resolve(import.meta.dirname, '../..')
 const run = promisify(execFile)
 // npm tells its scripts about the project that it runs in, which is another one here.
-const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_OPTIONS|TAP)/i.test(name)))
+const environment = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_OPTIONS|TAP)/i.test(name))
+)
 const npm = async (cwd: string, ...args: string[]): Promise<string> =>
-  (await run('npm', [...args, '--no-audit', '--no-fund', '--prefer-offline', '--loglevel=error'], { cwd, env: environment, timeout: 300_000 })).stdout
+  (await run('npm', [...args, '--no-audit', '--no-fund', '--prefer-offline', '--loglevel=error'], {
+    cwd,
+    env: environment,
+    timeout: 300_000
+  })).stdout
 
 /** An empty project with the package in it. */
 async function install (folder: string, source: string): Promise<void> {
@@ -40,11 +46,20 @@ const app = join(folder, 'app')
 await install(app, packed)
 
 /** Runs a file of the app. @returns its exit code and what it said */
-async function program (name: string, text: string, node = process.execPath, flags: readonly string[] = []): Promise<{ code: number | null, output: string }> {
+async function program (
+  name: string,
+  text: string,
+  node = process.execPath,
+  flags: readonly string[] = []
+): Promise<{ code: number | null, output: string }> {
   writeFileSync(join(app, name), text)
   const child = spawn(node, [...flags, name], { cwd: app, env: environment, timeout: 300_000 })
   let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (text: string) => { output += text })
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      output += text
+    })
+  }
   const [code] = await once(child, 'close') as [number | null]
   return { code, output }
 }
@@ -68,7 +83,10 @@ main()
 t.test('ES modules and CommonJS import it, and a start in memory says nothing', async t => {
   const right = { code: 0, output: 'ok\nwaiting\ntrue\n' }
   t.strictSame(await program('module.mjs', `import { ConfigError, RingMQ, startBroker } from 'ringmq'\n${use}`), right)
-  t.strictSame(await program('common.cjs', `const { ConfigError, RingMQ, startBroker } = require('ringmq')\n${use}`), right)
+  t.strictSame(
+    await program('common.cjs', `const { ConfigError, RingMQ, startBroker } = require('ringmq')\n${use}`),
+    right
+  )
 })
 
 t.test('the job library runs without a broker', async t => {
@@ -106,21 +124,37 @@ await queue.stop()
 
 /** A Node.js that is too old: the user's own where it is one, else one that only says so. */
 function oldNode (): string[] {
-  const { stdout } = spawnSync('node', ['-p', 'process.execPath'], { encoding: 'utf8', env: { PATH: '/usr/local/bin:/usr/bin:/bin' } })
+  const { stdout } = spawnSync('node', ['-p', 'process.execPath'], {
+    encoding: 'utf8',
+    env: { PATH: '/usr/local/bin:/usr/bin:/bin' }
+  })
   const found = stdout?.trim() ?? ''
-  const major = found === '' ? 0 : Number(/^v(\d+)/.exec(spawnSync(found, ['--version'], { encoding: 'utf8' }).stdout)?.[1])
+  const major = found === ''
+    ? 0
+    : Number(/^v(\d+)/.exec(spawnSync(found, ['--version'], { encoding: 'utf8' }).stdout)?.[1])
   if (major >= 20 && major < 24) return [found]
-  writeFileSync(join(app, 'old.cjs'), "Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.20.2' } })")
+  writeFileSync(
+    join(app, 'old.cjs'),
+    "Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.20.2' } })"
+  )
   return [process.execPath, '--require', './old.cjs']
 }
 
 t.test('an old Node.js is named, with the way out', async t => {
   const [node, ...flags] = oldNode() as [string, ...string[]]
   const advice = /RingMQ needs Node 24\.6 or newer; `npm install node` brings one/
-  for (const text of ["import 'ringmq'", "import 'ringmq/jobs'", "import { startBroker } from 'ringmq'\nawait startBroker()"]) {
+  for (const text of [
+    "import 'ringmq'",
+    "import 'ringmq/jobs'",
+    "import { startBroker } from 'ringmq'\nawait startBroker()"
+  ]) {
     t.match(await program('old.mjs', text, node, flags), { code: 1, output: advice })
   }
-  const { status, stderr } = spawnSync(node, [...flags, 'node_modules/ringmq/dist/cli/main.js', 'broker'], { cwd: app, env: environment, encoding: 'utf8' })
+  const { status, stderr } = spawnSync(node, [...flags, 'node_modules/ringmq/dist/cli/main.js', 'broker'], {
+    cwd: app,
+    env: environment,
+    encoding: 'utf8'
+  })
   t.match({ status, stderr }, { status: 1, stderr: advice })
   t.equal(stderr.trim().split('\n').length, 1, 'in one line')
 })
@@ -131,18 +165,32 @@ function compile (name: string): string {
   mkdirSync(types, { recursive: true })
   if (!existsSync(join(types, 'node'))) symlinkSync(join(root, 'node_modules/@types/node'), join(types, 'node'))
   const compiler = join(root, 'node_modules/typescript-native/bin/tsc')
-  return spawnSync(process.execPath, [compiler, '--noEmit', '--strict', '--module', 'nodenext', '--target', 'esnext', name], { cwd: app, encoding: 'utf8' }).stdout
+  return spawnSync(process.execPath, [
+    compiler,
+    '--noEmit',
+    '--strict',
+    '--module',
+    'nodenext',
+    '--target',
+    'esnext',
+    name
+  ], { cwd: app, encoding: 'utf8' }).stdout
 }
 
 t.test('each module compiles in strict TypeScript alone', async t => {
-  writeFileSync(join(app, 'client.mts'), "import { RingMQ } from 'ringmq'\nexport const client = new RingMQ({ brokers: 'a:1,b:2' })\n")
+  writeFileSync(
+    join(app, 'client.mts'),
+    "import { RingMQ } from 'ringmq'\nexport const client = new RingMQ({ brokers: 'a:1,b:2' })\n"
+  )
   writeFileSync(join(app, 'queue.mts'), "import { JobQueue } from 'ringmq/jobs'\nexport const queue = new JobQueue()\n")
   t.equal(compile('client.mts'), '')
   t.equal(compile('queue.mts'), '')
 })
 
 t.test('strict TypeScript knows the options', async t => {
-  writeFileSync(join(app, 'typed.mts'), `
+  writeFileSync(
+    join(app, 'typed.mts'),
+    `
 import { type Broker, type BrokerOptions, ConfigError, type DelayedMessage, type DelayLevel, type ProduceMessage, RingMQ, RingMQError, startBroker } from 'ringmq'
 import { BrokerStorage, type Job, JobQueue, RedisStorage, SQLiteStorage, Task } from 'ringmq/jobs'
 const options: BrokerOptions = { dataDir: 'memory', port: 0, logFlush: 'os', logRetentionMs: '7d', threads: 2, discoveryEndpoints: ['a:1'], autoCreateTopics: false }
@@ -186,16 +234,27 @@ await emails.put({ too: 'anna' })
 await queue.delete(await queue.reserve('orders'))
 export const storages = [new RedisStorage({ url: 'redis://127.0.0.1' }), new BrokerStorage({ brokers: ['127.0.0.1'] })]
 export const lost: Job[] = await queue.deleteBatch(await queue.reserveBatch('orders', 10))
-`)
+`
+  )
   t.equal(compile('typed.mts'), '')
 })
 
 t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
-  const child = spawn('npx', ['ringmq', 'broker', '--bind-port', '0', '--threads', '1'], { cwd: app, env: { ...environment, PATH: `${join(root, 'node_modules/.bin')}:${process.env.PATH}` }, detached: true })
-  t.teardown(() => { try { process.kill(-child.pid!, 'SIGKILL') } catch {} })
+  const child = spawn('npx', ['ringmq', 'broker', '--bind-port', '0', '--threads', '1'], {
+    cwd: app,
+    env: { ...environment, PATH: `${join(root, 'node_modules/.bin')}:${process.env.PATH}` },
+    detached: true
+  })
+  t.teardown(() => {
+    try {
+      process.kill(-child.pid!, 'SIGKILL')
+    } catch {}
+  })
   let output = ''
   const ended = once(child, 'close')
-  child.stderr.setEncoding('utf8').on('data', (text: string) => { output += text })
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    output += text
+  })
   for await (const text of child.stdout.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
     output += text
     if (/ringmq consume/.test(output)) break
@@ -210,15 +269,26 @@ t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
 t.test('npm installs it from git, with nothing but the compiler and types to build it', async t => {
   const repository = copySources(join(folder, 'repository'))
   // npm installs all development tools before it builds. Most have no part in that, and would take this test a minute.
-  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { devDependencies: Record<string, string> }
-  const needed = Object.entries(manifest.devDependencies).filter(([name]) => name === 'typescript-native' || name.startsWith('@types/'))
-  writeFileSync(join(repository, 'package.json'), JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) }))
-  const git = async (...args: string[]): Promise<unknown> => await run('git', ['-c', 'user.name=test', '-c', 'user.email=test@localhost', ...args], { cwd: repository })
+  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
+    devDependencies: Record<string, string>
+  }
+  const needed = Object.entries(manifest.devDependencies).filter(([name]) =>
+    name === 'typescript-native' || name.startsWith('@types/')
+  )
+  writeFileSync(
+    join(repository, 'package.json'),
+    JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(needed) })
+  )
+  const git = async (...args: string[]): Promise<unknown> =>
+    await run('git', ['-c', 'user.name=test', '-c', 'user.email=test@localhost', ...args], { cwd: repository })
   await git('init', '--quiet')
   await git('add', '.')
   await git('commit', '--quiet', '--message', 'package')
 
   await install(join(folder, 'from-git'), `git+file://${repository}`)
-  const { stdout } = await run(process.execPath, ['node_modules/ringmq/dist/cli/main.js', '--version'], { cwd: join(folder, 'from-git'), env: environment })
+  const { stdout } = await run(process.execPath, ['node_modules/ringmq/dist/cli/main.js', '--version'], {
+    cwd: join(folder, 'from-git'),
+    env: environment
+  })
   t.match(stdout, /^\d+\.\d+\.\d+\n$/)
 })

@@ -44,12 +44,22 @@ t.test('with commits that come late, cuts, and more than is kept', async t => {
       const offset = log.put(Array.from({ length: count }, (_, i) => step + i), { flags, term })
       for (let i = 0; i < count; i++) ids.push(offset + i + (flags === joinedFlag ? 1 : 0))
     } else if (kind < 0.6) {
-      log.write(ControlType.deliver, entries => entries.deliver(ids[Math.floor(chance.next() * ids.length)] ?? 0), { flags: joinedFlag, term })
-    } else if (kind < 0.7) log.write(ControlType.end, entries => entries.finish(ids[Math.floor(chance.next() * ids.length)] ?? 0, PendingStatus.cancelled, 0), { term })
-    else if (kind < 0.95) log.data(term)
+      log.write(ControlType.deliver, entries => entries.deliver(ids[Math.floor(chance.next() * ids.length)] ?? 0), {
+        flags: joinedFlag,
+        term
+      })
+    } else if (kind < 0.7) {
+      log.write(
+        ControlType.end,
+        entries => entries.finish(ids[Math.floor(chance.next() * ids.length)] ?? 0, PendingStatus.cancelled, 0),
+        { term }
+      )
+    } else if (kind < 0.95) log.data(term)
     else {
       term++
-      while (log.batches.length > 0 && log.end > store.end && chance.next() < 0.7) log.end = baseOffsetOf(log.batches.pop()!, 0)
+      while (log.batches.length > 0 && log.end > store.end && chance.next() < 0.7) {
+        log.end = baseOffsetOf(log.batches.pop()!, 0)
+      }
       told = Math.min(told, log.batches.length)
       // As after a start.
       if (chance.next() < 0.3) {
@@ -58,7 +68,9 @@ t.test('with commits that come late, cuts, and more than is kept', async t => {
       }
     }
     tell()
-    if (chance.next() < 0.3 && log.batches.length > 0) commit(baseOffsetOf(log.batches[Math.max(0, log.batches.length - 1 - Math.floor(chance.next() * 3))]!, 0))
+    if (chance.next() < 0.3 && log.batches.length > 0) {
+      commit(baseOffsetOf(log.batches[Math.max(0, log.batches.length - 1 - Math.floor(chance.next() * 3))]!, 0))
+    }
   }
   commit(log.end)
   t.ok(reads > 0 && reads < log.batches.length / 2, `${reads} of ${log.batches.length} batches were read`)

@@ -9,7 +9,17 @@ import { PendingStore } from '../../src/pending/store.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 
-const job: JobColumns = { due: 0, state: RowState.job, priority: 5, attempts: 0, crashes: 0, token: 0, ownId: '', ttrMs: 1000, tube: 'a' }
+const job: JobColumns = {
+  due: 0,
+  state: RowState.job,
+  priority: 5,
+  attempts: 0,
+  crashes: 0,
+  token: 0,
+  ownId: '',
+  ttrMs: 1000,
+  tube: 'a'
+}
 
 t.test('own ids are unique in their tube and end with their job; crashes are kept', t => {
   const store = new PendingStore(0, true)
@@ -19,7 +29,14 @@ t.test('own ids are unique in their tube and end with their job; crashes are kep
     stamp(batch, 0, store.end, 1)
     store.fold(batch, 0, 0)
   }
-  for (const [id, columns] of [[1, { ownId: 'x' }], [2, { ownId: 'x', tube: 'b' }], [3, { ownId: 'bx', tube: '' }], [4, {}]] as const) entries.putJob(id, { ...job, ...columns }, 0)
+  for (
+    const [id, columns] of [
+      [1, { ownId: 'x' }],
+      [2, { ownId: 'x', tube: 'b' }],
+      [3, { ownId: 'bx', tube: '' }],
+      [4, {}]
+    ] as const
+  ) entries.putJob(id, { ...job, ...columns }, 0)
   fold(ControlType.put)
   entries.change(4, Changed.crashes | Changed.token, { crashes: 2, token: 7 })
   entries.change(1, 0, {})

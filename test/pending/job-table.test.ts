@@ -29,7 +29,10 @@ t.test('own ids are found while the table grows and shrinks', async t => {
         table.add(row, plain.get(row)!)
       }
     }
-    t.same([...plain].filter(([row, { tube, ownId }]) => table.findOwn(tube, ownId) !== row || table.tube(row) !== tube), [])
+    t.same(
+      [...plain].filter(([row, { tube, ownId }]) => table.findOwn(tube, ownId) !== row || table.tube(row) !== tube),
+      []
+    )
     t.equal(table.ownIdsBytes, plain.values().reduce((sum, { ownId }) => sum + Buffer.byteLength(ownId), 0))
   }
   t.equal(table.tubeCount, 0)

@@ -11,14 +11,18 @@ import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { columns, folded, rowsOf, WrittenLog } from './written-log.ts'
 
-const marker = (producerId: number, isCommit: boolean): Uint8Array => markerBatch({ producerId, epoch: 1, number: 1, isCommit, coordinatorTerm: 1 }, 1)
+const marker = (producerId: number, isCommit: boolean): Uint8Array =>
+  markerBatch({ producerId, epoch: 1, number: 1, isCommit, coordinatorTerm: 1 }, 1)
 
 t.test('puts, changes, ends and deliveries make the same rows however they are read', async t => {
   const log = new WrittenLog()
   const first = log.put([10, 20, 30])
   const second = log.put([40])
   log.data()
-  log.write(ControlType.change, entries => entries.change(first + 1, Changed.due | Changed.attempts, { due: 99, attempts: 3 }))
+  log.write(
+    ControlType.change,
+    entries => entries.change(first + 1, Changed.due | Changed.attempts, { due: 99, attempts: 3 })
+  )
   log.write(ControlType.end, entries => entries.finish(first + 2, PendingStatus.cancelled, 0))
   log.write(ControlType.deliver, entries => entries.deliver(first), { flags: joinedFlag })
   const firstAt = log.data()
@@ -37,7 +41,11 @@ t.test('puts, changes, ends and deliveries make the same rows however they are r
   const row = store.rows.find(first + 1)
   t.same([store.rows.due(row), store.rows.rare(row).attempts, store.rows.findOwn('own-20')], [99, 3, row])
   t.equal(store.rows.findOwn('own-30'), -1)
-  t.same([first, first + 2, second].map(id => store.outcomes.of(id)), [PendingStatus.delivered, PendingStatus.cancelled, PendingStatus.delivered])
+  t.same([first, first + 2, second].map(id => store.outcomes.of(id)), [
+    PendingStatus.delivered,
+    PendingStatus.cancelled,
+    PendingStatus.delivered
+  ])
   t.same([first, first + 2, second].map(id => store.outcomes.offsetOf(id)), [firstAt, -1, delivered + 1])
 })
 
@@ -93,12 +101,18 @@ t.test('rows keep their numbers, and numbers are used again', async t => {
   t.equal(rows.bytes, 10 * model.size)
   t.ok(rows.end <= 3000)
   t.equal(rows.oldestSegment, Math.min(...Array.from(model.values(), ({ segment }) => segment)))
-  const expected = Array.from(model, ([id, { due, row, ownId, segment }]) => [id, row, due, segment, due, ownId === '' ? -1 : row])
-  t.same(Array.from(model, ([id, { ownId }]) => {
-    const row = rows.find(id)
-    const { segment, position } = rows.place(row)
-    return [rows.id(row), row, rows.due(row), segment, position, rows.findOwn(ownId)]
-  }), expected)
+  const expected = Array.from(
+    model,
+    ([id, { due, row, ownId, segment }]) => [id, row, due, segment, due, ownId === '' ? -1 : row]
+  )
+  t.same(
+    Array.from(model, ([id, { ownId }]) => {
+      const row = rows.find(id)
+      const { segment, position } = rows.place(row)
+      return [rows.id(row), row, rows.due(row), segment, position, rows.findOwn(ownId)]
+    }),
+    expected
+  )
   t.same(Array.from({ length: 3000 }, (_, i) => 2 ** 33 + i).filter(id => rows.find(id) !== -1).length, model.size)
 })
 
@@ -128,8 +142,13 @@ t.test('a file of rows, folded again from where it began, gives the same store',
   const step = (): void => {
     const count = 1 + Math.floor(chance.next() * 500)
     const id = log.put(Array.from({ length: count }, () => Math.floor(chance.next() * 1e6)))
-    log.write(ControlType.end, entries => { for (let i = 0; i < count; i += 3) entries.finish(id + i, PendingStatus.cancelled, 0) })
-    log.write(ControlType.change, entries => entries.change(id + 1, Changed.due | Changed.attempts, { due: 7, attempts: 2 }))
+    log.write(ControlType.end, entries => {
+      for (let i = 0; i < count; i += 3) entries.finish(id + i, PendingStatus.cancelled, 0)
+    })
+    log.write(
+      ControlType.change,
+      entries => entries.change(id + 1, Changed.due | Changed.attempts, { due: 7, attempts: 2 })
+    )
     log.write(ControlType.deliver, entries => entries.deliver(id + 2), { flags: joinedFlag })
     log.data()
     const producer = { id: Math.floor(chance.next() * 3), epoch: 1, baseSequence: 0 }
@@ -140,7 +159,8 @@ t.test('a file of rows, folded again from where it began, gives the same store',
   for (let i = 0; i < 90; i++) step()
   const writer = new RowsWriter(store)
   const from = store.settledEnd
-  do step(); while (!writer.step())
+  do step()
+  while (!writer.step())
   const file = writer.finish()
   const offset = new Uint8Array(file.length + 3)
   offset.set(file, 3)
@@ -161,7 +181,8 @@ t.test('a file of rows, folded again from where it began, gives the same store',
 
 t.test('rows of a transaction are there from its commit on, and never after its abort', async t => {
   const log = new WrittenLog()
-  const put = (producer: number, due: number): number => log.put([due], { flags: transactionFlag, producer: { id: producer, epoch: 1, baseSequence: 0 } })
+  const put = (producer: number, due: number): number =>
+    log.put([due], { flags: transactionFlag, producer: { id: producer, epoch: 1, baseSequence: 0 } })
   const first = put(7, 1)
   const aborted = put(8, 20)
   const second = put(7, 3)
@@ -179,16 +200,26 @@ t.test('rows of a transaction are there from its commit on, and never after its 
 t.test('a transaction begins with the entries before its first batch', async t => {
   const log = new WrittenLog()
   const from = log.put([1], { flags: transactionFlag | joinedFlag, offsets: 1 })
-  log.append(buildBatch({ attributes: 0x10, producerId: 7, producerEpoch: 1, baseSequence: 0, records: [{ value: 'x' }] }), 1)
+  log.append(
+    buildBatch({ attributes: 0x10, producerId: 7, producerEpoch: 1, baseSequence: 0, records: [{ value: 'x' }] }),
+    1
+  )
   t.equal(folded(log).settledEnd, from)
 })
 
 t.test('entries that fail half-way count as not taken in', async t => {
   const log = new WrittenLog()
   const id = log.put([5])
-  const from = log.write(ControlType.deliver, entries => { entries.deliver(id) }, { flags: joinedFlag })
+  const from = log.write(ControlType.deliver, entries => {
+    entries.deliver(id)
+  }, { flags: joinedFlag })
   const store = folded(log)
-  store.watcher = { set: () => {}, ended: () => { throw new Error('a defect') } }
+  store.watcher = {
+    set: () => {},
+    ended: () => {
+      throw new Error('a defect')
+    }
+  }
   log.data()
   t.throws(() => store.fold(log.batches.at(-1)!, 100, 0), /a defect/)
   t.equal(store.settledEnd, from)
@@ -202,5 +233,8 @@ t.test('how a message ended is known also where the log begins behind its put', 
   log.write(ControlType.end, entries => entries.finish(first + 1, PendingStatus.rolledBack, 0))
   log.batches.shift()
   const { rows, outcomes } = folded(log)
-  t.same([rows.count, outcomes.of(first), outcomes.offsetOf(first), outcomes.of(first + 1)], [0, PendingStatus.delivered, data, PendingStatus.rolledBack])
+  t.same(
+    [rows.count, outcomes.of(first), outcomes.offsetOf(first), outcomes.of(first + 1)],
+    [0, PendingStatus.delivered, data, PendingStatus.rolledBack]
+  )
 })

@@ -8,7 +8,12 @@ import { buildBatch } from '../../src/record/records.ts'
 
 export const columns = { due: 5, state: 1, priority: 0, attempts: 0, token: 0, ownId: '' }
 
-interface WriteOptions { readonly flags?: number, readonly term?: number, readonly offsets?: number, readonly producer?: HiddenFrame['producer'] }
+interface WriteOptions {
+  readonly flags?: number
+  readonly term?: number
+  readonly offsets?: number
+  readonly producer?: HiddenFrame['producer']
+}
 
 /** A log as its leader writes it. */
 export class WrittenLog {
@@ -25,9 +30,16 @@ export class WrittenLog {
     return base
   }
 
-  write (type: number, fill: (entries: EntryWriter) => void, { flags = 0, term = 1, offsets = 1, producer }: WriteOptions = {}): number {
+  write (
+    type: number,
+    fill: (entries: EntryWriter) => void,
+    { flags = 0, term = 1, offsets = 1, producer }: WriteOptions = {}
+  ): number {
     fill(this.#entries)
-    return this.append(this.#entries.frame(flags, { type, offsets, timestampMs: 1, ...producer === undefined ? {} : { producer } }), term)
+    return this.append(
+      this.#entries.frame(flags, { type, offsets, timestampMs: 1, ...producer === undefined ? {} : { producer } }),
+      term
+    )
   }
 
   put (dues: readonly number[], options?: WriteOptions): number {
@@ -60,6 +72,10 @@ export function folded (log: WrittenLog, pieces = 1): PendingStore {
 
 export function rowsOf ({ rows }: PendingStore): unknown[] {
   const found = []
-  for (let row = 0; row < rows.end; row++) if (rows.state(row) !== 0) found.push([rows.id(row), rows.due(row), rows.state(row), rows.place(row), rows.rare(row)])
+  for (let row = 0; row < rows.end; row++) {
+    if (rows.state(row) !== 0) {
+      found.push([rows.id(row), rows.due(row), rows.state(row), rows.place(row), rows.rare(row)])
+    }
+  }
   return found.sort((a, b) => (a[0] as number) - (b[0] as number))
 }

@@ -19,7 +19,11 @@ t.test('the list', t => {
   t.equal(apiOf(9999), undefined)
   t.equal(apiOf(-1), undefined)
   const folder = join(import.meta.dirname, '../../src/protocol/apis')
-  t.strictSame(readdirSync(folder).toSorted(), list.map(api => api.name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`) + '.ts').toSorted(), 'one file each')
+  t.strictSame(
+    readdirSync(folder).toSorted(),
+    list.map(api => api.name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`) + '.ts').toSorted(),
+    'one file each'
+  )
   t.end()
 })
 
@@ -29,7 +33,9 @@ t.test('versions', t => {
     const codecs = versions.map(version => api.codec(version))
     t.strictSame(codecs.map(codec => codec?.version), versions)
     t.ok(versions.every((version, i) => api.codec(version) === codecs[i]), `${api.name}: compiled once`)
-    for (const version of [api.advertisedFrom - 1, api.versions[1] + 1, 0x7fff, -0x8000, 0.5, NaN]) t.equal(api.codec(version), undefined)
+    for (const version of [api.advertisedFrom - 1, api.versions[1] + 1, 0x7fff, -0x8000, 0.5, NaN]) {
+      t.equal(api.codec(version), undefined)
+    }
     t.ok(versions.every(version => api.codec(version)!.flexible === (version >= api.flexibleSince)))
   }
   t.notOk(apis.produce.serves(2))
@@ -55,7 +61,9 @@ t.test('a message has the same fields in all versions', t => {
     const writer = new Writer()
     if (side === 'request') codec.writeRequest(writer, {})
     else codec.writeResponse(writer, {})
-    const message = (side === 'request' ? codec.readRequest : codec.readResponse)(new Reader(Buffer.concat(writer.finish()))) as object
+    const message = (side === 'request' ? codec.readRequest : codec.readResponse)(
+      new Reader(Buffer.concat(writer.finish()))
+    ) as object
     if (Object.keys(message).join() !== Object.keys(fields).join()) t.fail(`${api.name} ${version} ${side}`)
   }
   t.end()
@@ -70,12 +78,32 @@ t.test('every definition says what it is for', t => {
 t.test('definitions that make no sense', t => {
   const request = {}
   const response = { errorCode: int16() }
-  t.throws(() => defineApi({ key: 1, name: 'x', versions: [2, 1], flexibleSince: 0, request, response }), AssertionError)
-  t.throws(() => defineApi({ key: 1, name: 'x', versions: [1, 1], advertisedFrom: 2, flexibleSince: 0, request, response }), AssertionError)
-  const tagged = defineApi({ key: 1, name: 'x', versions: [0, 1], flexibleSince: 1, request: { a: int32().tagged(0) }, response })
+  t.throws(
+    () => defineApi({ key: 1, name: 'x', versions: [2, 1], flexibleSince: 0, request, response }),
+    AssertionError
+  )
+  t.throws(
+    () => defineApi({ key: 1, name: 'x', versions: [1, 1], advertisedFrom: 2, flexibleSince: 0, request, response }),
+    AssertionError
+  )
+  const tagged = defineApi({
+    key: 1,
+    name: 'x',
+    versions: [0, 1],
+    flexibleSince: 1,
+    request: { a: int32().tagged(0) },
+    response
+  })
   t.throws(() => tagged.codec(0), AssertionError, 'a tag where there are none')
   t.ok(tagged.codec(1))
-  const odd = defineApi({ key: 1, name: 'x', versions: [0, 0], flexibleSince: 1, request: { 'a-b': int32() }, response })
+  const odd = defineApi({
+    key: 1,
+    name: 'x',
+    versions: [0, 0],
+    flexibleSince: 1,
+    request: { 'a-b': int32() },
+    response
+  })
   t.throws(() => odd.codec(0), AssertionError)
   t.end()
 })
@@ -86,7 +114,13 @@ t.test('types follow from definitions', t => {
     name: 'sample',
     versions: [0, 1],
     flexibleSince: 1,
-    request: { name: string(), note: string().nullable(), term: int32().since(1).or(-1), inner: struct({ n: int32() }), list: array({ n: int32() }) },
+    request: {
+      name: string(),
+      note: string().nullable(),
+      term: int32().since(1).or(-1),
+      inner: struct({ n: int32() }),
+      list: array({ n: int32() })
+    },
     response: { errorCode: int16() }
   })
   t.equal(sample.name, 'sample')

@@ -2,7 +2,15 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { frameBytes, lengthBytes, readRequest, readRequestHeader, readResponse, writeRequest, writeResponse } from '../../src/protocol/frame.ts'
+import {
+  frameBytes,
+  lengthBytes,
+  readRequest,
+  readRequestHeader,
+  readResponse,
+  writeRequest,
+  writeResponse
+} from '../../src/protocol/frame.ts'
 import { ProtocolError } from '../../src/protocol/protocol-error.ts'
 import { Reader } from '../../src/protocol/reader.ts'
 import type { Fields } from '../../src/protocol/schema.ts'
@@ -12,14 +20,18 @@ import { everyMessage, plain, readBack, sampleOf, type Message } from './values.
 
 const frameBytesMax = 1 << 20
 
-function takeRequest (frame: Uint8Array, end: number): { header: ReturnType<typeof readRequestHeader>, message: unknown } {
+function takeRequest (
+  frame: Uint8Array,
+  end: number
+): { header: ReturnType<typeof readRequestHeader>, message: unknown } {
   const reader = new Reader(frame, lengthBytes, end)
   const header = readRequestHeader(reader)
   if (header.codec === undefined) throw new Error('unknown API or version')
   return { header, message: readRequest(reader, header.codec) }
 }
 
-const titleOf = ({ api, version }: GoldenRequest | GoldenResponse, side: string): string => `${api.name} ${version} ${side}`
+const titleOf = ({ api, version }: GoldenRequest | GoldenResponse, side: string): string =>
+  `${api.name} ${version} ${side}`
 
 for (const golden of requests) {
   t.test(titleOf(golden, 'request'), t => {
@@ -32,10 +44,16 @@ for (const golden of requests) {
     t.equal(header.api, api)
     t.match(header, { apiKey: api.key, apiVersion: version, correlationId, clientId })
     t.strictSame(plain(read), plain(readBack(api.request as Fields, version, message)), 'read')
-    const survived = Array.from({ length: frame.length - lengthBytes }, (_, i) => lengthBytes + i).filter(end => !fails(() => takeRequest(frame, end)))
+    const survived = Array.from({ length: frame.length - lengthBytes }, (_, i) => lengthBytes + i).filter(end =>
+      !fails(() => takeRequest(frame, end))
+    )
     t.strictSame(survived, [], 'every truncation is an error')
     const longer = Buffer.concat([frame, Buffer.of(0, 0xff, 0)])
-    t.strictSame(plain(takeRequest(longer, longer.length).message), plain(read), 'bytes behind the last field are ignored')
+    t.strictSame(
+      plain(takeRequest(longer, longer.length).message),
+      plain(read),
+      'bytes behind the last field are ignored'
+    )
     t.end()
   })
 }
@@ -49,9 +67,15 @@ for (const golden of responses) {
     const read = readResponse(new Reader(frame, lengthBytes), api, version)
     t.equal(read.correlationId, correlationId)
     t.strictSame(plain(read.response), plain(readBack(api.response as Fields, version, message)), 'read')
-    const survived = Array.from({ length: frame.length - lengthBytes }, (_, i) => lengthBytes + i).filter(end => !fails(() => readResponse(new Reader(frame, lengthBytes, end), api, version)))
+    const survived = Array.from({ length: frame.length - lengthBytes }, (_, i) => lengthBytes + i).filter(end =>
+      !fails(() => readResponse(new Reader(frame, lengthBytes, end), api, version))
+    )
     t.strictSame(survived, [], 'every truncation is an error')
-    t.throws(() => readResponse(new Reader(Buffer.concat([frame, Buffer.of(0)]), lengthBytes), api, version), ProtocolError, 'so is a byte too many')
+    t.throws(
+      () => readResponse(new Reader(Buffer.concat([frame, Buffer.of(0)]), lengthBytes), api, version),
+      ProtocolError,
+      'so is a byte too many'
+    )
     t.end()
   })
 }

@@ -12,7 +12,9 @@ const seed = 20_240_607
 function weigh (value: unknown): number {
   if (value instanceof Uint8Array) return 1
   if (Array.isArray(value)) return value.reduce((sum: number, element) => sum + weigh(element), 1)
-  if (value !== null && typeof value === 'object') return Object.values(value).reduce((sum: number, inner) => sum + weigh(inner), 1)
+  if (value !== null && typeof value === 'object') {
+    return Object.values(value).reduce((sum: number, inner) => sum + weigh(inner), 1)
+  }
   return 1
 }
 
@@ -30,11 +32,20 @@ t.test('100,000 mutations', t => {
     for (let count = 1 + below(4); count > 0; count--) {
       const at = lengthBytes + below(frame.length - lengthBytes)
       switch (below(5)) {
-        case 0: frame[at] = interesting[below(interesting.length)]!; break
-        case 1: frame[at] = below(256); break
-        case 2: frame[at]! ^= 1 << below(8); break
-        case 3: frame = Buffer.concat([frame.subarray(0, at), Buffer.alloc(below(8), below(256)), frame.subarray(at)]); break
-        case 4: if (frame.length > lengthBytes + 4) frame = Buffer.concat([frame.subarray(0, at), frame.subarray(at + 1)])
+        case 0:
+          frame[at] = interesting[below(interesting.length)]!
+          break
+        case 1:
+          frame[at] = below(256)
+          break
+        case 2:
+          frame[at]! ^= 1 << below(8)
+          break
+        case 3:
+          frame = Buffer.concat([frame.subarray(0, at), Buffer.alloc(below(8), below(256)), frame.subarray(at)])
+          break
+        case 4:
+          if (frame.length > lengthBytes + 4) frame = Buffer.concat([frame.subarray(0, at), frame.subarray(at + 1)])
       }
     }
     try {
@@ -87,7 +98,9 @@ t.test('lengths that lie', t => {
             readResponse(reader, golden.api, golden.version)
           }
         } catch (error) {
-          if (!(error instanceof ProtocolError)) t.fail(`${golden.api.name} ${golden.version} at ${at}: ${String(error)}`)
+          if (!(error instanceof ProtocolError)) {
+            t.fail(`${golden.api.name} ${golden.version} at ${at}: ${String(error)}`)
+          }
         }
         tried++
       }
@@ -140,7 +153,9 @@ t.test('frame lengths', t => {
   t.equal(frameBytes(prefix(100).subarray(0, 3), 0, 3, 1000), 0, 'not there yet')
   t.equal(frameBytes(prefix(100), 0, 4, 1000), 104)
   t.equal(frameBytes(Buffer.concat([Buffer.of(1), prefix(1000)]), 1, 5, 1000), 1004, 'the limit itself is taken')
-  for (const length of [1001, 0x7fffffff, -1, -0x80000000, 0, 9]) t.throws(() => frameBytes(prefix(length), 0, 4, 1000), ProtocolError, `${length}`)
+  for (const length of [1001, 0x7fffffff, -1, -0x80000000, 0, 9]) {
+    t.throws(() => frameBytes(prefix(length), 0, 4, 1000), ProtocolError, `${length}`)
+  }
   t.equal(frameBytes(Buffer.from('GET / HTTP/1.1'), 0, 4, 0x7fffffff), 4 + 0x47455420, 'text is a frame of a gigabyte')
   t.end()
 })

@@ -31,8 +31,18 @@ const topic = { topic: 'orders', partitions: [{ partition: 3, offset: '123456789
 /** What kafkajs is asked to send, and what should arrive: fields that a version lacks come as their defaults. */
 const requests: ReadonlyArray<{ name: ApiName, versions: readonly [number, number], ask: unknown, expect: Message }> = [
   { name: 'apiVersions', versions: [0, 2], ask: {}, expect: {} },
-  { name: 'metadata', versions: [0, 6], ask: { topics: ['a', 'b'], allowAutoTopicCreation: false }, expect: { topics: [{ name: 'a' }, { name: 'b' }], allowAutoTopicCreation: false } },
-  { name: 'metadata', versions: [1, 6], ask: { topics: [], allowAutoTopicCreation: true }, expect: { topics: null, allowAutoTopicCreation: true } },
+  {
+    name: 'metadata',
+    versions: [0, 6],
+    ask: { topics: ['a', 'b'], allowAutoTopicCreation: false },
+    expect: { topics: [{ name: 'a' }, { name: 'b' }], allowAutoTopicCreation: false }
+  },
+  {
+    name: 'metadata',
+    versions: [1, 6],
+    ask: { topics: [], allowAutoTopicCreation: true },
+    expect: { topics: null, allowAutoTopicCreation: true }
+  },
   {
     name: 'fetch',
     versions: [4, 11],
@@ -46,7 +56,10 @@ const requests: ReadonlyArray<{ name: ApiName, versions: readonly [number, numbe
       sessionEpoch: 6,
       rackId: 'rack',
       forgottenTopics: [{ topic: 'old', partitions: [4] }],
-      topics: [{ topic: 'orders', partitions: [{ partition: 1, currentLeaderEpoch: 8, fetchOffset: '99', logStartOffset: '10', maxBytes: 2000 }] }]
+      topics: [{
+        topic: 'orders',
+        partitions: [{ partition: 1, currentLeaderEpoch: 8, fetchOffset: '99', logStartOffset: '10', maxBytes: 2000 }]
+      }]
     },
     expect: {
       replicaId: -1,
@@ -58,22 +71,54 @@ const requests: ReadonlyArray<{ name: ApiName, versions: readonly [number, numbe
       sessionEpoch: 6,
       rackId: 'rack',
       forgottenTopics: [{ name: 'old', partitions: [4] }],
-      topics: [{ name: 'orders', partitions: [{ index: 1, currentLeaderEpoch: 8, fetchOffset: 99, logStartOffset: 10, partitionMaxBytes: 2000 }] }]
+      topics: [{
+        name: 'orders',
+        partitions: [{ index: 1, currentLeaderEpoch: 8, fetchOffset: 99, logStartOffset: 10, partitionMaxBytes: 2000 }]
+      }]
     }
   },
   {
     name: 'listOffsets',
     versions: [1, 3],
-    ask: { replicaId: -1, isolationLevel: 1, topics: [{ topic: 'orders', partitions: [{ partition: 2, timestamp: '-2' }] }] },
-    expect: { replicaId: -1, isolationLevel: 1, topics: [{ name: 'orders', partitions: [{ index: 2, timestamp: -2 }] }] }
+    ask: {
+      replicaId: -1,
+      isolationLevel: 1,
+      topics: [{ topic: 'orders', partitions: [{ partition: 2, timestamp: '-2' }] }]
+    },
+    expect: {
+      replicaId: -1,
+      isolationLevel: 1,
+      topics: [{ name: 'orders', partitions: [{ index: 2, timestamp: -2 }] }]
+    }
   },
   { name: 'findCoordinator', versions: [0, 0], ask: { groupId }, expect: { key: groupId } },
-  { name: 'findCoordinator', versions: [1, 2], ask: { coordinatorKey: groupId, coordinatorType: 1 }, expect: { key: groupId, keyType: 1 } },
+  {
+    name: 'findCoordinator',
+    versions: [1, 2],
+    ask: { coordinatorKey: groupId, coordinatorType: 1 },
+    expect: { key: groupId, keyType: 1 }
+  },
   {
     name: 'joinGroup',
     versions: [0, 5],
-    ask: { groupId, sessionTimeout: 1, rebalanceTimeout: 2, memberId, groupInstanceId, protocolType: 'consumer', groupProtocols: [{ name: 'p', metadata: bytes }] },
-    expect: { groupId, sessionTimeoutMs: 1, rebalanceTimeoutMs: 2, memberId, groupInstanceId, protocolType: 'consumer', protocols: [{ name: 'p', metadata: bytes }] }
+    ask: {
+      groupId,
+      sessionTimeout: 1,
+      rebalanceTimeout: 2,
+      memberId,
+      groupInstanceId,
+      protocolType: 'consumer',
+      groupProtocols: [{ name: 'p', metadata: bytes }]
+    },
+    expect: {
+      groupId,
+      sessionTimeoutMs: 1,
+      rebalanceTimeoutMs: 2,
+      memberId,
+      groupInstanceId,
+      protocolType: 'consumer',
+      protocols: [{ name: 'p', metadata: bytes }]
+    }
   },
   {
     name: 'syncGroup',
@@ -81,31 +126,95 @@ const requests: ReadonlyArray<{ name: ApiName, versions: readonly [number, numbe
     ask: { groupId, generationId, memberId, groupInstanceId, groupAssignment: [{ memberId, memberAssignment: bytes }] },
     expect: { groupId, generationId, memberId, groupInstanceId, assignments: [{ memberId, assignment: bytes }] }
   },
-  { name: 'heartbeat', versions: [0, 3], ask: { groupId, groupGenerationId: generationId, memberId, groupInstanceId }, expect: { groupId, generationId, memberId, groupInstanceId } },
+  {
+    name: 'heartbeat',
+    versions: [0, 3],
+    ask: { groupId, groupGenerationId: generationId, memberId, groupInstanceId },
+    expect: { groupId, generationId, memberId, groupInstanceId }
+  },
   { name: 'leaveGroup', versions: [0, 2], ask: { groupId, memberId }, expect: { groupId, memberId } },
-  { name: 'leaveGroup', versions: [3, 3], ask: { groupId, members: [{ memberId, groupInstanceId }, { memberId }] }, expect: { groupId, members: [{ memberId, groupInstanceId }, { memberId, groupInstanceId: null }] } },
+  {
+    name: 'leaveGroup',
+    versions: [3, 3],
+    ask: { groupId, members: [{ memberId, groupInstanceId }, { memberId }] },
+    expect: { groupId, members: [{ memberId, groupInstanceId }, { memberId, groupInstanceId: null }] }
+  },
   {
     name: 'offsetCommit',
     versions: [2, 5],
     ask: { groupId, groupGenerationId: generationId, memberId, retentionTime: '-1', topics: [topic] },
-    expect: { groupId, generationIdOrMemberEpoch: generationId, memberId, topics: [{ name: 'orders', partitions: [{ index: 3, committedOffset: 12345678901, committedMetadata: null }] }] }
+    expect: {
+      groupId,
+      generationIdOrMemberEpoch: generationId,
+      memberId,
+      topics: [{ name: 'orders', partitions: [{ index: 3, committedOffset: 12345678901, committedMetadata: null }] }]
+    }
   },
-  { name: 'offsetFetch', versions: [1, 4], ask: { groupId, topics: [topic] }, expect: { groupId, topics: [{ name: 'orders', partitionIndexes: [3] }] } },
+  {
+    name: 'offsetFetch',
+    versions: [1, 4],
+    ask: { groupId, topics: [topic] },
+    expect: { groupId, topics: [{ name: 'orders', partitionIndexes: [3] }] }
+  },
   {
     name: 'createTopics',
     versions: [2, 3],
-    ask: { topics: [{ topic: 'new', numPartitions: 4, replicationFactor: 2, replicaAssignment: [{ partition: 0, replicas: [1, 2] }], configEntries: [{ name: 'k', value: 'v' }] }], timeout: 9, validateOnly: true },
-    expect: { topics: [{ name: 'new', numPartitions: 4, replicationFactor: 2, assignments: [{ partitionIndex: 0, brokerIds: [1, 2] }], configs: [{ name: 'k', value: 'v' }] }], timeoutMs: 9, validateOnly: true }
+    ask: {
+      topics: [{
+        topic: 'new',
+        numPartitions: 4,
+        replicationFactor: 2,
+        replicaAssignment: [{ partition: 0, replicas: [1, 2] }],
+        configEntries: [{ name: 'k', value: 'v' }]
+      }],
+      timeout: 9,
+      validateOnly: true
+    },
+    expect: {
+      topics: [{
+        name: 'new',
+        numPartitions: 4,
+        replicationFactor: 2,
+        assignments: [{ partitionIndex: 0, brokerIds: [1, 2] }],
+        configs: [{ name: 'k', value: 'v' }]
+      }],
+      timeoutMs: 9,
+      validateOnly: true
+    }
   },
-  { name: 'deleteTopics', versions: [1, 1], ask: { topics: ['a', 'b'], timeout: 8 }, expect: { topicNames: ['a', 'b'], timeoutMs: 8 } },
+  {
+    name: 'deleteTopics',
+    versions: [1, 1],
+    ask: { topics: ['a', 'b'], timeout: 8 },
+    expect: { topicNames: ['a', 'b'], timeoutMs: 8 }
+  },
   {
     name: 'describeConfigs',
     versions: [1, 2],
-    ask: { resources: [{ type: 2, name: 'orders', configNames: ['a'] }, { type: 4, name: '1' }], includeSynonyms: true },
-    expect: { resources: [{ resourceType: 2, resourceName: 'orders', configurationKeys: ['a'] }, { resourceType: 4, resourceName: '1', configurationKeys: null }], includeSynonyms: true }
+    ask: {
+      resources: [{ type: 2, name: 'orders', configNames: ['a'] }, { type: 4, name: '1' }],
+      includeSynonyms: true
+    },
+    expect: {
+      resources: [
+        { resourceType: 2, resourceName: 'orders', configurationKeys: ['a'] },
+        { resourceType: 4, resourceName: '1', configurationKeys: null }
+      ],
+      includeSynonyms: true
+    }
   },
-  { name: 'initProducerId', versions: [0, 1], ask: { transactionalId: 'tx', transactionTimeout: 4 }, expect: { transactionalId: 'tx', transactionTimeoutMs: 4 } },
-  { name: 'initProducerId', versions: [0, 1], ask: { transactionalId: null, transactionTimeout: 4 }, expect: { transactionalId: null, transactionTimeoutMs: 4 } },
+  {
+    name: 'initProducerId',
+    versions: [0, 1],
+    ask: { transactionalId: 'tx', transactionTimeout: 4 },
+    expect: { transactionalId: 'tx', transactionTimeoutMs: 4 }
+  },
+  {
+    name: 'initProducerId',
+    versions: [0, 1],
+    ask: { transactionalId: null, transactionTimeout: 4 },
+    expect: { transactionalId: null, transactionTimeoutMs: 4 }
+  },
   {
     name: 'addPartitionsToTxn',
     versions: [0, 1],
@@ -113,36 +222,78 @@ const requests: ReadonlyArray<{ name: ApiName, versions: readonly [number, numbe
     expect: { ...identity, topics: [{ name: 'orders', partitions: [3, 4] }] }
   },
   { name: 'addOffsetsToTxn', versions: [0, 1], ask: { ...identity, groupId }, expect: { ...identity, groupId } },
-  { name: 'endTxn', versions: [0, 1], ask: { ...identity, transactionResult: true }, expect: { ...identity, committed: true } },
+  {
+    name: 'endTxn',
+    versions: [0, 1],
+    ask: { ...identity, transactionResult: true },
+    expect: { ...identity, committed: true }
+  },
   {
     name: 'txnOffsetCommit',
     versions: [0, 1],
-    ask: { ...identity, groupId, topics: [{ topic: 'orders', partitions: [{ partition: 3, offset: '12345678901', metadata: 'm' }] }] },
-    expect: { ...identity, groupId, topics: [{ name: 'orders', partitions: [{ index: 3, committedOffset: 12345678901, committedMetadata: 'm' }] }] }
+    ask: {
+      ...identity,
+      groupId,
+      topics: [{ topic: 'orders', partitions: [{ partition: 3, offset: '12345678901', metadata: 'm' }] }]
+    },
+    expect: {
+      ...identity,
+      groupId,
+      topics: [{ name: 'orders', partitions: [{ index: 3, committedOffset: 12345678901, committedMetadata: 'm' }] }]
+    }
   },
   { name: 'describeGroups', versions: [0, 2], ask: { groupIds: ['a', 'b'] }, expect: { groups: ['a', 'b'] } },
   { name: 'listGroups', versions: [0, 2], ask: undefined, expect: {} },
   { name: 'deleteGroups', versions: [0, 1], ask: ['a', 'b'], expect: { groupNames: ['a', 'b'] } },
-  { name: 'deleteRecords', versions: [0, 1], ask: { topics: [topic], timeout: 5 }, expect: { topics: [{ name: 'orders', partitions: [{ index: 3, offset: 12345678901 }] }], timeoutMs: 5 } },
+  {
+    name: 'deleteRecords',
+    versions: [0, 1],
+    ask: { topics: [topic], timeout: 5 },
+    expect: { topics: [{ name: 'orders', partitions: [{ index: 3, offset: 12345678901 }] }], timeoutMs: 5 }
+  },
   {
     name: 'createPartitions',
     versions: [0, 1],
-    ask: { topicPartitions: [{ topic: 'a', count: 3, assignments: [[1], [2]] }, { topic: 'b', count: 4 }], timeout: 5, validateOnly: true },
-    expect: { topics: [{ name: 'a', count: 3, assignments: [{ brokerIds: [1] }, { brokerIds: [2] }] }, { name: 'b', count: 4, assignments: null }], timeoutMs: 5, validateOnly: true }
+    ask: {
+      topicPartitions: [{ topic: 'a', count: 3, assignments: [[1], [2]] }, { topic: 'b', count: 4 }],
+      timeout: 5,
+      validateOnly: true
+    },
+    expect: {
+      topics: [
+        { name: 'a', count: 3, assignments: [{ brokerIds: [1] }, { brokerIds: [2] }] },
+        { name: 'b', count: 4, assignments: null }
+      ],
+      timeoutMs: 5,
+      validateOnly: true
+    }
   },
   {
     name: 'alterConfigs',
     versions: [0, 1],
-    ask: { resources: [{ type: 2, name: 'orders', configEntries: [{ name: 'k', value: 'v' }, { name: 'l', value: null }] }], validateOnly: true },
-    expect: { resources: [{ resourceType: 2, resourceName: 'orders', configs: [{ name: 'k', value: 'v' }, { name: 'l', value: null }] }], validateOnly: true }
+    ask: {
+      resources: [{ type: 2, name: 'orders', configEntries: [{ name: 'k', value: 'v' }, { name: 'l', value: null }] }],
+      validateOnly: true
+    },
+    expect: {
+      resources: [{
+        resourceType: 2,
+        resourceName: 'orders',
+        configs: [{ name: 'k', value: 'v' }, { name: 'l', value: null }]
+      }],
+      validateOnly: true
+    }
   }
 ]
 
 interface Decoder {
-  decode (bytes: Buffer): Promise<unknown>
+  decode(bytes: Buffer): Promise<unknown>
 }
 
-async function received (request: object, clientId: string | null): Promise<{ header: ReturnType<typeof readRequestHeader>, message: Message }> {
+async function received (
+  request: object,
+  clientId: string | null
+): Promise<{ header: ReturnType<typeof readRequestHeader>, message: Message }> {
   const { buffer } = await frameRequest({ correlationId: 55, clientId, request })
   const reader = new Reader(buffer, lengthBytes)
   const header = readRequestHeader(reader)
@@ -155,26 +306,47 @@ t.test('its requests', async t => {
       const make = require(join(versionFolder(name, version)!, 'request.js')) as (ask: unknown) => object
       const { header, message } = await received(make(ask), 'kafkajs')
       t.match(header, { apiKey: apis[name].key, apiVersion: version, correlationId: 55, clientId: 'kafkajs' })
-      t.strictSame(plain(message), plain(readBack(apis[name].request, version, defaulted(apis[name].request, expect))), `${name} ${version}`)
+      t.strictSame(
+        plain(message),
+        plain(readBack(apis[name].request, version, defaulted(apis[name].request, expect))),
+        `${name} ${version}`
+      )
     }
   }
 })
 
 /** The expected message with what kafkajs never sets, at every depth. */
 function defaulted (fields: Fields, message: Message): Message {
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => {
-    const value = name in message ? message[name] : field.fallback
-    const element = field.type.kind === 'array' ? field.type.element.type : undefined
-    return [name, element?.kind === 'struct' && Array.isArray(value) ? value.map(inner => defaulted(element.fields, inner as Message)) : value]
-  }))
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, field]) => {
+      const value = name in message ? message[name] : field.fallback
+      const element = field.type.kind === 'array' ? field.type.element.type : undefined
+      return [
+        name,
+        element?.kind === 'struct' && Array.isArray(value)
+          ? value.map(inner => defaulted(element.fields, inner as Message))
+          : value
+      ]
+    })
+  )
 }
 
 t.test('its produce requests', async t => {
   for (let version = 3; version <= 7; version++) {
     const make = require(join(versionFolder('produce', version)!, 'request.js')) as (ask: unknown) => object
     const messages = [{ key: 'k', value: 'v', headers: {} }]
-    const { message } = await received(make({ acks: -1, timeout: 30, transactionalId: 'tx', topicData: [{ topic: 'orders', partitions: [{ partition: 4, firstSequence: 0, messages }] }] }), null)
-    const { topics, ...rest } = message as { topics: Array<{ name: string, partitions: Array<{ index: number, records: Uint8Array }> }> }
+    const { message } = await received(
+      make({
+        acks: -1,
+        timeout: 30,
+        transactionalId: 'tx',
+        topicData: [{ topic: 'orders', partitions: [{ partition: 4, firstSequence: 0, messages }] }]
+      }),
+      null
+    )
+    const { topics, ...rest } = message as {
+      topics: Array<{ name: string, partitions: Array<{ index: number, records: Uint8Array }> }>
+    }
     t.strictSame(rest, { transactionalId: 'tx', acks: -1, timeoutMs: 30, countsDuplicates: false })
     t.equal(topics[0]!.name, 'orders')
     const { index, records } = topics[0]!.partitions[0]!

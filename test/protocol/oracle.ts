@@ -14,7 +14,15 @@ export function leavesOf (value: unknown): Leaf[] {
   if (value === null || value === undefined || typeof value === 'boolean' || typeof value === 'function') return []
   if (typeof value === 'bigint') return [Number(value)]
   if (typeof value === 'number') return [value]
-  if (typeof value === 'string') return [/^-?\d+$/.test(value) ? Number(value) : /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(value) ? value.replaceAll('-', '') : value]
+  if (typeof value === 'string') {
+    return [
+      /^-?\d+$/.test(value)
+        ? Number(value)
+        : /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(value)
+        ? value.replaceAll('-', '')
+        : value
+    ]
+  }
   if (value instanceof Uint8Array) return [`hex:${Buffer.from(value).toString('hex')}`]
   if (Array.isArray(value)) return value.flatMap(leavesOf)
   if (value instanceof Map) return [...value.values()].flatMap(leavesOf)
@@ -28,11 +36,18 @@ export function missingLeaves (message: unknown, decoded: unknown): Leaf[] {
 }
 
 /** A response with every number and text different; `change` sees each field and may set another value. */
-export function responseSample (api: AnyApi, version: number, change: (name: string, value: unknown, field: AnyField) => unknown): { message: Message, bytes: Buffer } {
-  const walk = (fields: Fields, message: Message): Message => Object.fromEntries(Object.entries(message).map(([name, value]) => {
-    const changed = change(name, value, fields[name]!)
-    return [name, changed === value ? inside(fields[name]!, value) : changed]
-  }))
+export function responseSample (
+  api: AnyApi,
+  version: number,
+  change: (name: string, value: unknown, field: AnyField) => unknown
+): { message: Message, bytes: Buffer } {
+  const walk = (fields: Fields, message: Message): Message =>
+    Object.fromEntries(
+      Object.entries(message).map(([name, value]) => {
+        const changed = change(name, value, fields[name]!)
+        return [name, changed === value ? inside(fields[name]!, value) : changed]
+      })
+    )
   const inside = ({ type }: AnyField, value: unknown): unknown => {
     if (type.kind === 'struct') return walk(type.fields, value as Message)
     if (type.kind === 'array') return (value as unknown[]).map(element => inside(type.element, element))

@@ -13,17 +13,20 @@ for (const { api, version, side, fields } of everyMessage()) {
     const write = side === 'request' ? codec.writeRequest : codec.writeResponse
     const read = side === 'request' ? codec.readRequest : codec.readResponse
     const writer = new Writer(256)
-    fc.assert(fc.property(anyMessage(fields, version), message => {
-      write(writer, message)
-      const { bytes } = writer
-      const joined = Buffer.concat(writer.finish())
-      const reader = new Reader(joined)
-      const back = read(reader) as Message
-      reader.expectEnd()
-      return bytes === joined.length &&
-        Object.keys(back).join() === Object.keys(fields).join() &&
-        JSON.stringify(plain(back)) === JSON.stringify(plain(readBack(fields, version, message)))
-    }), { numRuns: runs })
+    fc.assert(
+      fc.property(anyMessage(fields, version), message => {
+        write(writer, message)
+        const { bytes } = writer
+        const joined = Buffer.concat(writer.finish())
+        const reader = new Reader(joined)
+        const back = read(reader) as Message
+        reader.expectEnd()
+        return bytes === joined.length &&
+          Object.keys(back).join() === Object.keys(fields).join() &&
+          JSON.stringify(plain(back)) === JSON.stringify(plain(readBack(fields, version, message)))
+      }),
+      { numRuns: runs }
+    )
     t.pass(`${runs} messages`)
     t.end()
   })
@@ -34,7 +37,11 @@ t.test('fields with a default may be left out, and null becomes empty where a ve
     const codec = api.codec(version)!
     const write = side === 'request' ? codec.writeRequest : codec.writeResponse
     const read = side === 'request' ? codec.readRequest : codec.readResponse
-    const nulls = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, field.nullableFirst <= field.nullableLast ? null : field.fallback]))
+    const nulls = Object.fromEntries(
+      Object.entries(fields).map((
+        [name, field]
+      ) => [name, field.nullableFirst <= field.nullableLast ? null : field.fallback])
+    )
     for (const message of [{}, nulls]) {
       const writer = new Writer()
       write(writer, message)

@@ -13,25 +13,94 @@ function written (write: (writer: Writer) => void): string {
 }
 
 t.test('primitives', t => {
-  t.equal(written(w => { w.int8(-1); w.bool(true); w.bool(false); w.int16(-2); w.int32(-3); w.int32(0x7fffffff) }), 'ff0100fffefffffffd7fffffff')
-  t.equal(written(w => { w.int64(-1); w.int64(0x100000002); w.int64(Number.MAX_SAFE_INTEGER); w.int64(Number.MIN_SAFE_INTEGER); w.int64(-0x100000000) }),
-    'ffffffffffffffff' + '0000000100000002' + '001fffffffffffff' + 'ffe0000000000001' + 'ffffffff00000000')
-  t.equal(written(w => { w.saturatedInt64(Number.MAX_SAFE_INTEGER); w.saturatedInt64(Number.MIN_SAFE_INTEGER); w.saturatedInt64(-2) }),
-    '7fffffffffffffff' + '8000000000000000' + 'fffffffffffffffe')
-  t.equal(written(w => { w.uvarint(0); w.uvarint(127); w.uvarint(128); w.uvarint(0xffffffff) }), '007f8001ffffffff0f')
-  t.equal(written(w => { w.string('é'); w.nullableString(null); w.compactString('ab'); w.compactNullableString(null); w.string('') }), '0002c3a9ffff036162000000')
-  t.equal(written(w => { w.uuid('00112233445566778899AAbbccddeeff'); w.uuid('0'.repeat(32)) }), '00112233445566778899aabbccddeeff' + '0'.repeat(32))
-  for (const text of ['', 'x'.repeat(32), '0'.repeat(31), '0'.repeat(33), 'é'.repeat(32), '-'.repeat(32)]) t.throws(() => new Writer().uuid(text), AssertionError, text)
-  t.equal(written(w => { w.count(-1); w.compactCount(-1); w.compactCount(5) }), 'ffffffff0006')
+  t.equal(
+    written(w => {
+      w.int8(-1)
+      w.bool(true)
+      w.bool(false)
+      w.int16(-2)
+      w.int32(-3)
+      w.int32(0x7fffffff)
+    }),
+    'ff0100fffefffffffd7fffffff'
+  )
+  t.equal(
+    written(w => {
+      w.int64(-1)
+      w.int64(0x100000002)
+      w.int64(Number.MAX_SAFE_INTEGER)
+      w.int64(Number.MIN_SAFE_INTEGER)
+      w.int64(-0x100000000)
+    }),
+    'ffffffffffffffff' + '0000000100000002' + '001fffffffffffff' + 'ffe0000000000001' + 'ffffffff00000000'
+  )
+  t.equal(
+    written(w => {
+      w.saturatedInt64(Number.MAX_SAFE_INTEGER)
+      w.saturatedInt64(Number.MIN_SAFE_INTEGER)
+      w.saturatedInt64(-2)
+    }),
+    '7fffffffffffffff' + '8000000000000000' + 'fffffffffffffffe'
+  )
+  t.equal(
+    written(w => {
+      w.uvarint(0)
+      w.uvarint(127)
+      w.uvarint(128)
+      w.uvarint(0xffffffff)
+    }),
+    '007f8001ffffffff0f'
+  )
+  t.equal(
+    written(w => {
+      w.string('é')
+      w.nullableString(null)
+      w.compactString('ab')
+      w.compactNullableString(null)
+      w.string('')
+    }),
+    '0002c3a9ffff036162000000'
+  )
+  t.equal(
+    written(w => {
+      w.uuid('00112233445566778899AAbbccddeeff')
+      w.uuid('0'.repeat(32))
+    }),
+    '00112233445566778899aabbccddeeff' + '0'.repeat(32)
+  )
+  for (const text of ['', 'x'.repeat(32), '0'.repeat(31), '0'.repeat(33), 'é'.repeat(32), '-'.repeat(32)]) {
+    t.throws(() => new Writer().uuid(text), AssertionError, text)
+  }
+  t.equal(
+    written(w => {
+      w.count(-1)
+      w.compactCount(-1)
+      w.compactCount(5)
+    }),
+    'ffffffff0006'
+  )
   t.end()
 })
 
 t.test('what is too long for the protocol is refused, or cut where the writer is told to', t => {
   for (const write of ['string', 'nullableString', 'compactString', 'compactNullableString'] as const) {
-    for (const [text, kept] of [['x'.repeat(0x8000), 0x7fff], ['é'.repeat(0x4000), 0x7ffe], ['€'.repeat(0x3000), 0x7ffe]] as const) {
+    for (
+      const [text, kept] of [
+        ['x'.repeat(0x8000), 0x7fff],
+        ['é'.repeat(0x4000), 0x7ffe],
+        ['€'.repeat(0x3000), 0x7ffe]
+      ] as const
+    ) {
       const bytes = Buffer.byteLength(text)
-      t.throws(() => new Writer()[write](text), { name: 'RangeError', message: `"${text.slice(0, 20)}…" is too long: it has ${bytes} bytes, and Kafka's protocol allows 32767` })
-      t.throws(() => new Writer().tagged(0, text, (side, value) => side[write](value)), RangeError, 'also in a tagged field')
+      t.throws(() => new Writer()[write](text), {
+        name: 'RangeError',
+        message: `"${text.slice(0, 20)}…" is too long: it has ${bytes} bytes, and Kafka's protocol allows 32767`
+      })
+      t.throws(
+        () => new Writer().tagged(0, text, (side, value) => side[write](value)),
+        RangeError,
+        'also in a tagged field'
+      )
       const writer = new Writer(256, 'cut')
       writer[write](text)
       const reader = new Reader(Buffer.concat(writer.finish()))
@@ -43,7 +112,10 @@ t.test('what is too long for the protocol is refused, or cut where the writer is
   const writer = new Writer().beginFrame()
   writer.byteString(half)
   writer.compactByteString(half)
-  t.throws(() => writer.endFrame(), { name: 'RangeError', message: /^a message of 2147483\d{3} bytes is too long: Kafka's protocol allows 2147483647$/ })
+  t.throws(() => writer.endFrame(), {
+    name: 'RangeError',
+    message: /^a message of 2147483\d{3} bytes is too long: Kafka's protocol allows 2147483647$/
+  })
   t.end()
 })
 
@@ -59,7 +131,9 @@ t.test('integers as an oracle writes them', t => {
 t.test('long texts whose last character takes several bytes', t => {
   const bad: string[] = []
   for (let length = 60; length < 300; length++) {
-    for (const [unit, last] of [['\u{10000}', '\u0400'], ['a', 'é'], ['é', '\u{1f600}'], ['\u{10000}a', '中']] as const) {
+    for (
+      const [unit, last] of [['\u{10000}', '\u0400'], ['a', 'é'], ['é', '\u{1f600}'], ['\u{10000}a', '中']] as const
+    ) {
       const text = unit.repeat(length) + last
       if (new Reader(Buffer.from(written(w => w.string(text)), 'hex')).string() !== text) bad.push(text)
     }
@@ -75,39 +149,54 @@ t.test('frames of any parts, over any blocks, are what they would be in one piec
     fc.record({ kind: fc.constant('bytes' as const), value: fc.integer({ min: 0, max: 5000 }) }),
     fc.record({ kind: fc.constant('finish' as const) })
   )
-  fc.assert(fc.property(fc.integer({ min: 16, max: 3000 }), fc.array(fc.array(step, { maxLength: 8 }), { maxLength: 8 }), (blockBytes, frames) => {
-    const writer = new Writer(blockBytes)
-    const expected: Buffer[] = []
-    const parts: Uint8Array[] = []
-    for (const steps of frames) {
-      const pieces: Buffer[] = []
-      writer.beginFrame()
-      for (const { kind, ...rest } of steps) {
-        const { value } = rest as { value: number | string }
-        if (kind === 'int32') {
-          writer.int32(value as number)
-          const bytes = Buffer.alloc(4)
-          bytes.writeInt32BE(value as number)
-          pieces.push(bytes)
-        } else if (kind === 'text') {
-          writer.compactString(value as string)
-          const bytes = Buffer.from(value as string)
-          pieces.push(Buffer.from(bytes.length + 1 < 128 ? [bytes.length + 1] : [(bytes.length + 1) & 0x7f | 0x80, (bytes.length + 1) >> 7]), bytes)
-        } else if (kind === 'bytes') {
-          const bytes = Buffer.alloc(value as number, value as number)
-          writer.splice(bytes)
-          pieces.push(bytes)
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 16, max: 3000 }),
+      fc.array(fc.array(step, { maxLength: 8 }), { maxLength: 8 }),
+      (blockBytes, frames) => {
+        const writer = new Writer(blockBytes)
+        const expected: Buffer[] = []
+        const parts: Uint8Array[] = []
+        for (const steps of frames) {
+          const pieces: Buffer[] = []
+          writer.beginFrame()
+          for (const { kind, ...rest } of steps) {
+            const { value } = rest as { value: number | string }
+            if (kind === 'int32') {
+              writer.int32(value as number)
+              const bytes = Buffer.alloc(4)
+              bytes.writeInt32BE(value as number)
+              pieces.push(bytes)
+            } else if (kind === 'text') {
+              writer.compactString(value as string)
+              const bytes = Buffer.from(value as string)
+              pieces.push(
+                Buffer.from(
+                  bytes.length + 1 < 128
+                    ? [bytes.length + 1]
+                    : [(bytes.length + 1) & 0x7f | 0x80, (bytes.length + 1) >> 7]
+                ),
+                bytes
+              )
+            } else if (kind === 'bytes') {
+              const bytes = Buffer.alloc(value as number, value as number)
+              writer.splice(bytes)
+              pieces.push(bytes)
+            }
+          }
+          writer.endFrame()
+          const length = Buffer.alloc(4)
+          length.writeInt32BE(join(pieces).length)
+          expected.push(length, ...pieces)
+          if (steps.some(({ kind }) => kind === 'finish')) {
+            parts.push(...writer.finish())
+          }
         }
+        parts.push(...writer.finish())
+        return join(parts).equals(join(expected))
       }
-      writer.endFrame()
-      const length = Buffer.alloc(4)
-      length.writeInt32BE(join(pieces).length)
-      expected.push(length, ...pieces)
-      if (steps.some(({ kind }) => kind === 'finish')) parts.push(...writer.finish())
-    }
-    parts.push(...writer.finish())
-    return join(parts).equals(join(expected))
-  }))
+    )
+  )
   t.end()
 })
 
@@ -183,7 +272,11 @@ t.test('memory that is taken back holds what comes next, and no other', async t 
   t.same([shown(kept), shown(next)], ['kept', 'next'])
   const later = text('later')
   writer.takeBack(next)
-  t.same([shown(text('other')), shown(later), shown(next)], ['other', 'later', 'next'], 'with something given out since nothing is taken back')
+  t.same(
+    [shown(text('other')), shown(later), shown(next)],
+    ['other', 'later', 'next'],
+    'with something given out since nothing is taken back'
+  )
   for (let i = 0; i < 40; i++) {
     const parts = text(`text ${i}`)
     t.equal(shown(parts), `text ${i}`)

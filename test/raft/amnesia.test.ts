@@ -12,7 +12,11 @@ const ids = (...numbers: number[]): MemberId[] => numbers as MemberId[]
 const before = votersOnly(ids(1, 2, 3))
 
 /** Lets time pass until somebody leads. @returns how long that took, in ticks */
-function ticksToLeader (group: Group, ticksMax: number, arrives: (message: RaftMessage) => boolean = () => true): number {
+function ticksToLeader (
+  group: Group,
+  ticksMax: number,
+  arrives: (message: RaftMessage) => boolean = () => true
+): number {
   for (let ticks = 0; ticks < ticksMax; ticks++) {
     group.tick()
     group.settle(arrives)

@@ -24,19 +24,31 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /electability/
   },
   'the exception for a single voter holds for all': {
-    changes: change('quorum.ts', 'const single = voters.length === 1 && !isJoint(configuration)', 'const single = true'),
+    changes: change(
+      'quorum.ts',
+      'const single = voters.length === 1 && !isJoint(configuration)',
+      'const single = true'
+    ),
     scenario: 'figure 8',
     budget: { campaign: 1 },
     found: /electability/
   },
   'the leader counts what its own disk does not have': {
-    changes: change('leader.ts', 'member === this.#raft.self ? this.#raft.log.durableEnd', 'member === this.#raft.self ? this.#raft.log.endOffset'),
+    changes: change(
+      'leader.ts',
+      'member === this.#raft.self ? this.#raft.log.durableEnd',
+      'member === this.#raft.self ? this.#raft.log.endOffset'
+    ),
     scenario: 'two writers',
     found: /durability/
   },
   'a follower acknowledges before its disk has it': {
     changes: [
-      ...change('follower.ts', 'const endOffset = Math.min(this.#verified, log.durableEnd) as Offset\n    this.#acknowledged', 'const endOffset = this.#verified\n    this.#acknowledged'),
+      ...change(
+        'follower.ts',
+        'const endOffset = Math.min(this.#verified, log.durableEnd) as Offset\n    this.#acknowledged',
+        'const endOffset = this.#verified\n    this.#acknowledged'
+      ),
       ...change('follower.ts', 'const pending = log.durableEnd < this.#verified', 'const pending = false')
     ],
     scenario: 'two writers',
@@ -44,19 +56,31 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /durability/
   },
   'a vote leaves before it is durable': {
-    changes: change('hard-state.ts', 'if (!this.#unsaved) return this.#port.send(message)', 'return this.#port.send(message)'),
+    changes: change(
+      'hard-state.ts',
+      'if (!this.#unsaved) return this.#port.send(message)',
+      'return this.#port.send(message)'
+    ),
     scenario: 'two candidates',
     budget: { crash: 1 },
     found: /two leaders in one term|a term has one leader/
   },
   'two votes in one term': {
-    changes: change('raft.ts', 'const free = this.vote === message.from || (this.vote === nobody && this.leader === nobody)', 'const free = true'),
+    changes: change(
+      'raft.ts',
+      'const free = this.vote === message.from || (this.vote === nobody && this.leader === nobody)',
+      'const free = true'
+    ),
     scenario: 'two candidates',
     budget: {},
     found: /two leaders in one term|a term has one leader/
   },
   'votes of an older term count': {
-    changes: change('raft.ts', 'if (message.term < this.term) return this.#refuseOldTerm(message)', 'if (message.term < this.term && message.kind !== \'voted\') return this.#refuseOldTerm(message)'),
+    changes: change(
+      'raft.ts',
+      'if (message.term < this.term) return this.#refuseOldTerm(message)',
+      "if (message.term < this.term && message.kind !== 'voted') return this.#refuseOldTerm(message)"
+    ),
     scenario: 'a late vote',
     budget: {},
     found: /two leaders in one term|a term has one leader/
@@ -73,14 +97,18 @@ export const bugs: Readonly<Record<string, Bug>> = {
     budget: { campaign: 1 },
     found: /leader completeness|state-machine safety|what is committed is never cut/
   },
-  'what an earlier leader\'s word made of the log counts in the next term': {
+  "what an earlier leader's word made of the log counts in the next term": {
     changes: change('raft.ts', 'if (term > this.term) this.#follower.begin()', ''),
     scenario: 'two candidates and a lost entry',
     budget: { propose: 1 },
     found: /electability|durability/
   },
-  'a follower believes its leader\'s high watermark about what it has not compared': {
-    changes: change('follower.ts', 'Math.min(this.#committed, this.#verified, this.#raft.log.durableEnd)', 'Math.min(this.#committed, this.#raft.log.durableEnd)'),
+  "a follower believes its leader's high watermark about what it has not compared": {
+    changes: change(
+      'follower.ts',
+      'Math.min(this.#committed, this.#verified, this.#raft.log.durableEnd)',
+      'Math.min(this.#committed, this.#raft.log.durableEnd)'
+    ),
     scenario: 'a divergent follower',
     found: /state-machine safety/
   },
@@ -90,29 +118,45 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /log matching|safety|electability/
   },
   'what stands in the way of an append is kept': {
-    changes: change('follower.ts', 'if (log.termAt(from) !== term) return from', 'if (log.termAt(from) !== term) return none'),
+    changes: change(
+      'follower.ts',
+      'if (log.termAt(from) !== term) return from',
+      'if (log.termAt(from) !== term) return none'
+    ),
     scenario: 'a divergent follower',
     found: /AssertionError|log matching|safety|electability/
   },
   'a leader goes on in its term after its log was cut': {
-    changes: change('raft.ts', 'if (this.#leading !== undefined) this.#leading.stepAside()\n    else if', 'if (this.role !== \'leader\') if'),
+    changes: change(
+      'raft.ts',
+      'if (this.#leading !== undefined) this.#leading.stepAside()\n    else if',
+      "if (this.role !== 'leader') if"
+    ),
     scenario: 'failing disks',
     found: /log matching|safety|electability|durability/
   },
   'a candidate stays one after its log was cut': {
-    changes: change('raft.ts', 'else if (this.role !== \'follower\') this.becomeFollower(this.term, nobody)', ''),
+    changes: change('raft.ts', "else if (this.role !== 'follower') this.becomeFollower(this.term, nobody)", ''),
     scenario: 'a candidate with a failing disk',
     budget: { campaign: 1, diskFailure: 1 },
     found: /leader completeness/
   },
   'a lost acknowledgement is not asked for again': {
-    changes: change('leader.ts', 'progress.match === progress.matchBefore && progress.match < message.sentEnd', 'false'),
+    changes: change(
+      'leader.ts',
+      'progress.match === progress.matchBefore && progress.match < message.sentEnd',
+      'false'
+    ),
     scenario: 'three writers',
     found: /something is not committed|does not/,
     stuck: true
   },
   'a restarted member with an empty log is not seen to be complete': {
-    changes: change('follower.ts', 'const verified = Math.max(this.#verified, log.startOffset) as Offset', 'const verified = this.#verified'),
+    changes: change(
+      'follower.ts',
+      'const verified = Math.max(this.#verified, log.startOffset) as Offset',
+      'const verified = this.#verified'
+    ),
     scenario: 'elections by two',
     budget: { campaign: 1, crash: 1 },
     found: /does not sleep/,
@@ -125,12 +169,20 @@ export const bugs: Readonly<Record<string, Bug>> = {
     stuck: true
   },
   'the outgoing voters are not asked what is committed': {
-    changes: change('quorum.ts', 'if (isJoint(configuration)) end = Math.min(end, quorumEnd(outgoing.map(durableEnd))) as Offset', ''),
+    changes: change(
+      'quorum.ts',
+      'if (isJoint(configuration)) end = Math.min(end, quorumEnd(outgoing.map(durableEnd))) as Offset',
+      ''
+    ),
     scenario: 'joint consensus',
     found: /electability/
   },
   'the outgoing voters are not asked who leads': {
-    changes: change('configuration.ts', ' && (!isJoint(configuration) || majority(configuration.outgoing, agrees))', ''),
+    changes: change(
+      'configuration.ts',
+      ' && (!isJoint(configuration) || majority(configuration.outgoing, agrees))',
+      ''
+    ),
     scenario: 'two candidates in joint consensus',
     found: /two leaders in one term|a term has one leader/
   },
@@ -146,9 +198,17 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'a voter that has forgotten votes all the same': {
     changes: [
-      ...change('raft.ts', 'message.term > this.term && !isFirst && this.#mayVoteFor(message) && ', 'message.term > this.term && '),
+      ...change(
+        'raft.ts',
+        'message.term > this.term && !isFirst && this.#mayVoteFor(message) && ',
+        'message.term > this.term && '
+      ),
       ...change('raft.ts', 'free && this.#mayVoteFor(message) && ', 'free && '),
-      ...change('raft.ts', 'const vote = message.kind === \'vote\' && this.#mayVoteFor(message) && ', 'const vote = message.kind === \'vote\' && ')
+      ...change(
+        'raft.ts',
+        "const vote = message.kind === 'vote' && this.#mayVoteFor(message) && ",
+        "const vote = message.kind === 'vote' && "
+      )
     ],
     scenario: 'a voter that has forgotten',
     found: /leader completeness/
@@ -159,7 +219,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /electability/
   },
   'who is removed by what is not committed does not stand for election': {
-    changes: change('raft.ts', 'this.configurations.entries.some(({ configuration }) => isVoter(configuration, this.self))', 'isVoter(this.configurations.current, this.self)'),
+    changes: change(
+      'raft.ts',
+      'this.configurations.entries.some(({ configuration }) => isVoter(configuration, this.self))',
+      'isVoter(this.configurations.current, this.self)'
+    ),
     scenario: 'a voter becomes a learner',
     found: /nobody leads/,
     stuck: true
@@ -171,7 +235,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     stuck: true
   },
   'who is removed by what is not committed does not vote': {
-    changes: change('raft.ts', 'this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))', 'membersOf(this.configurations.current).includes(this.self)'),
+    changes: change(
+      'raft.ts',
+      'this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))',
+      'membersOf(this.configurations.current).includes(this.self)'
+    ),
     scenario: 'a removed voter and a newer term',
     found: /nobody leads|crashed/,
     stuck: true
@@ -179,24 +247,107 @@ export const bugs: Readonly<Record<string, Bug>> = {
 }
 
 /** Changes that break no invariant: some transcript must show them. */
-export const visibleChanges: Readonly<Record<string, { readonly changes: readonly Change[], readonly transcript: string }>> = {
-  'a lease is not kept': { changes: change('raft.ts', 'return this.timing.checkQuorum && ', 'return false && '), transcript: 'lease' },
-  'nobody asks before an election': { changes: change('raft.ts', 'this.isOnlyVoter ? \'candidate\' : \'pre-candidate\'', '\'candidate\''), transcript: 'pre-vote' },
-  'a leader does not care whether it is heard': { changes: change('leader.ts', ' && checkQuorum && !this.#checkQuorum()', ' && !checkQuorum && !this.#checkQuorum()'), transcript: 'check-quorum' },
-  'a window has no end': { changes: change('inflights.ts', 'return this.#count === this.#countMax || this.#bytes >= this.#bytesMax', 'return this.#count === messagesMax'), transcript: 'replicate-pause' },
-  'batches are taken while leadership is handed over': { changes: change('raft.ts', 'this.#leading.transferee === nobody && this.log.writable', 'this.log.writable'), transcript: 'transfer' },
-  'leadership is handed over to who lacks something': { changes: change('leader.ts', 'if (match === this.#raft.log.endOffset) this.#sendTimeoutNow(member)', 'if (match >= 0) this.#sendTimeoutNow(member)'), transcript: 'transfer' },
-  'a read is not confirmed by others': { changes: change('leader.ts', 'member === self || this.#progress.get(member)!.readRound >= round', 'member === self || round > 0'), transcript: 'read-index' },
-  'a read before the leader has committed': { changes: change('leader.ts', 'if (!this.established) return undefined', ''), transcript: 'read-index' },
-  'a leader change in an empty log': { changes: change('leader.ts', 'if (this.termStart > 0 && !this.#raft.isOnlyVoter)', 'if (!this.#raft.isOnlyVoter)'), transcript: 'campaign' },
-  'a leader change by a single voter': { changes: change('leader.ts', 'if (this.termStart > 0 && !this.#raft.isOnlyVoter)', 'if (this.termStart > 0)'), transcript: 'single-voter' },
-  'a heartbeat tells all that is committed': { changes: change('leader.ts', 'highWatermark: Math.min(highWatermark, match) as Offset', 'highWatermark'), transcript: 'lagging-commit' },
-  'hints are not used': { changes: change('leader.ts', 'Math.min(common, offset - 1)', 'offset - 1'), transcript: 'divergence-hints' },
-  'a learner does not vote': { changes: change('raft.ts', 'const granted = free && ', 'const granted = free && isVoter(this.configurations.current, this.self) && '), transcript: 'campaign-learner-must-vote' },
-  'who may not lead says nothing': { changes: change('raft.ts', 'else this.#callOut()', 'else this.#elapsed = 0'), transcript: 'sleep-and-wake' },
-  'a leader that asks for votes is still believed in': { changes: change('raft.ts', 'if (message.from === this.leader) {', 'if (message.from === this.self) {'), transcript: 'sleep-and-wake' },
-  'who is no voter any more leads on': { changes: change('membership.ts', 'if (!isJoint(present) && !present.voters.includes(self)) return this.#leader.stepAside()', ''), transcript: 'leader-removed' },
-  'voters join without having learned': { changes: change('membership.ts', '|| !this.#isReady(present, next)', ''), transcript: 'joint-two-voters' },
-  'a log that needs nothing begins anew': { changes: change('follower.ts', 'if (offset <= log.startOffset || this.#fits(offset, previousTerm)) {', 'if (offset < 0) {'), transcript: 'reset-found-needless' },
-  'the links are not believed': { changes: change('raft.ts', 'else if (!up && member === this.leader) {', 'else if (up && member === this.leader) {'), transcript: 'forget-leader' }
+export const visibleChanges: Readonly<
+  Record<string, { readonly changes: readonly Change[], readonly transcript: string }>
+> = {
+  'a lease is not kept': {
+    changes: change('raft.ts', 'return this.timing.checkQuorum && ', 'return false && '),
+    transcript: 'lease'
+  },
+  'nobody asks before an election': {
+    changes: change('raft.ts', "this.isOnlyVoter ? 'candidate' : 'pre-candidate'", "'candidate'"),
+    transcript: 'pre-vote'
+  },
+  'a leader does not care whether it is heard': {
+    changes: change('leader.ts', ' && checkQuorum && !this.#checkQuorum()', ' && !checkQuorum && !this.#checkQuorum()'),
+    transcript: 'check-quorum'
+  },
+  'a window has no end': {
+    changes: change(
+      'inflights.ts',
+      'return this.#count === this.#countMax || this.#bytes >= this.#bytesMax',
+      'return this.#count === messagesMax'
+    ),
+    transcript: 'replicate-pause'
+  },
+  'batches are taken while leadership is handed over': {
+    changes: change('raft.ts', 'this.#leading.transferee === nobody && this.log.writable', 'this.log.writable'),
+    transcript: 'transfer'
+  },
+  'leadership is handed over to who lacks something': {
+    changes: change(
+      'leader.ts',
+      'if (match === this.#raft.log.endOffset) this.#sendTimeoutNow(member)',
+      'if (match >= 0) this.#sendTimeoutNow(member)'
+    ),
+    transcript: 'transfer'
+  },
+  'a read is not confirmed by others': {
+    changes: change(
+      'leader.ts',
+      'member === self || this.#progress.get(member)!.readRound >= round',
+      'member === self || round > 0'
+    ),
+    transcript: 'read-index'
+  },
+  'a read before the leader has committed': {
+    changes: change('leader.ts', 'if (!this.established) return undefined', ''),
+    transcript: 'read-index'
+  },
+  'a leader change in an empty log': {
+    changes: change('leader.ts', 'if (this.termStart > 0 && !this.#raft.isOnlyVoter)', 'if (!this.#raft.isOnlyVoter)'),
+    transcript: 'campaign'
+  },
+  'a leader change by a single voter': {
+    changes: change('leader.ts', 'if (this.termStart > 0 && !this.#raft.isOnlyVoter)', 'if (this.termStart > 0)'),
+    transcript: 'single-voter'
+  },
+  'a heartbeat tells all that is committed': {
+    changes: change('leader.ts', 'highWatermark: Math.min(highWatermark, match) as Offset', 'highWatermark'),
+    transcript: 'lagging-commit'
+  },
+  'hints are not used': {
+    changes: change('leader.ts', 'Math.min(common, offset - 1)', 'offset - 1'),
+    transcript: 'divergence-hints'
+  },
+  'a learner does not vote': {
+    changes: change(
+      'raft.ts',
+      'const granted = free && ',
+      'const granted = free && isVoter(this.configurations.current, this.self) && '
+    ),
+    transcript: 'campaign-learner-must-vote'
+  },
+  'who may not lead says nothing': {
+    changes: change('raft.ts', 'else this.#callOut()', 'else this.#elapsed = 0'),
+    transcript: 'sleep-and-wake'
+  },
+  'a leader that asks for votes is still believed in': {
+    changes: change('raft.ts', 'if (message.from === this.leader) {', 'if (message.from === this.self) {'),
+    transcript: 'sleep-and-wake'
+  },
+  'who is no voter any more leads on': {
+    changes: change(
+      'membership.ts',
+      'if (!isJoint(present) && !present.voters.includes(self)) return this.#leader.stepAside()',
+      ''
+    ),
+    transcript: 'leader-removed'
+  },
+  'voters join without having learned': {
+    changes: change('membership.ts', '|| !this.#isReady(present, next)', ''),
+    transcript: 'joint-two-voters'
+  },
+  'a log that needs nothing begins anew': {
+    changes: change(
+      'follower.ts',
+      'if (offset <= log.startOffset || this.#fits(offset, previousTerm)) {',
+      'if (offset < 0) {'
+    ),
+    transcript: 'reset-found-needless'
+  },
+  'the links are not believed': {
+    changes: change('raft.ts', 'else if (!up && member === this.leader) {', 'else if (up && member === this.leader) {'),
+    transcript: 'forget-leader'
+  }
 }

@@ -16,12 +16,27 @@ function between (from: number, to: number, term: number): { from: MemberId, to:
 }
 
 function voteFor (from: number, to: number, term: number, lastTerm = 0, endOffset = 0): RaftMessage {
-  return { kind: 'vote', ...between(from, to, term), lastTerm: lastTerm as Term, endOffset: endOffset as Offset, transfer: false }
+  return {
+    kind: 'vote',
+    ...between(from, to, term),
+    lastTerm: lastTerm as Term,
+    endOffset: endOffset as Offset,
+    transfer: false
+  }
 }
 
 function probe (from: number, to: number, term: number): RaftMessage {
   const zero = 0 as Offset
-  return { kind: 'append-entries', ...between(from, to, term), offset: zero, previousTerm: 0 as Term, endOffset: zero, entryTerm: 0 as Term, highWatermark: zero, batches: [] }
+  return {
+    kind: 'append-entries',
+    ...between(from, to, term),
+    offset: zero,
+    previousTerm: 0 as Term,
+    endOffset: zero,
+    entryTerm: 0 as Term,
+    highWatermark: zero,
+    batches: []
+  }
 }
 
 /** What it says once its disk has done its work. */
@@ -62,7 +77,15 @@ t.test('5.1: what an older term says is void, and its sender learns of the newer
   }
   const leader = inRole('leader').at(1)
   const before = leader.raft.toString()
-  leader.raft.step({ kind: 'entries-appended', ...between(2, 1, 0), rejected: false, endOffset: 9 as Offset, offset: 9 as Offset, hintTerm: 0 as Term, amnesia: false })
+  leader.raft.step({
+    kind: 'entries-appended',
+    ...between(2, 1, 0),
+    rejected: false,
+    endOffset: 9 as Offset,
+    offset: 9 as Offset,
+    hintTerm: 0 as Term,
+    amnesia: false
+  })
   leader.raft.step({ kind: 'timeout-now', ...between(2, 1, 0) })
   t.equal(leader.raft.toString(), before)
 })
@@ -113,20 +136,36 @@ t.test('5.2: a candidate votes for itself in a new term and asks all the others'
   t.same(group.at(1).saved, { term: 1, vote: 1 })
   group.tick(1)
   group.tick(1)
-  t.same(group.bag.map(({ kind, to, term }) => [kind, to, term]), [2, 3, 4, 5].map(to => ['vote', to, 1]), 'and asks again those who said nothing')
+  t.same(
+    group.bag.map(({ kind, to, term }) => [kind, to, term]),
+    [2, 3, 4, 5].map(to => ['vote', to, 1]),
+    'and asks again those who said nothing'
+  )
 })
 
 t.test('5.2: a majority of all voters makes a leader, and a minority does not', async t => {
   const outcomes: ReadonlyArray<[members: number, grants: number, denials: number, role: string]> = [
-    [1, 0, 0, 'leader'], [2, 0, 0, 'candidate'], [2, 1, 0, 'leader'], [3, 1, 0, 'leader'], [3, 0, 1, 'candidate'], [3, 0, 2, 'follower'],
-    [4, 1, 1, 'candidate'], [4, 2, 0, 'leader'], [4, 1, 2, 'follower'], [5, 1, 0, 'candidate'], [5, 2, 2, 'leader'], [5, 1, 3, 'follower']
+    [1, 0, 0, 'leader'],
+    [2, 0, 0, 'candidate'],
+    [2, 1, 0, 'leader'],
+    [3, 1, 0, 'leader'],
+    [3, 0, 1, 'candidate'],
+    [3, 0, 2, 'follower'],
+    [4, 1, 1, 'candidate'],
+    [4, 2, 0, 'leader'],
+    [4, 1, 2, 'follower'],
+    [5, 1, 0, 'candidate'],
+    [5, 2, 2, 'leader'],
+    [5, 1, 3, 'follower']
   ]
   for (const [members, grants, denials, role] of outcomes) {
     const group = new Group(Array.from({ length: members }, (_, index) => index + 1), clockless)
     const { raft } = group.at(1)
     raft.campaign()
     group.settle(({ kind }) => kind !== 'vote')
-    for (let i = 0; i < grants + denials; i++) raft.step({ kind: 'voted', ...between(i + 2, 1, 1), granted: i < grants })
+    for (let i = 0; i < grants + denials; i++) {
+      raft.step({ kind: 'voted', ...between(i + 2, 1, 1), granted: i < grants })
+    }
     t.equal(raft.role, role, `${members} members, ${grants} grants, ${denials} denials`)
   }
 })
@@ -178,8 +217,16 @@ t.test('5.2: a split vote ends with the timeout of one of them, in a newer term'
 
 t.test('5.4.1: the newer last term wins, then the longer log', async t => {
   const cases: ReadonlyArray<[own: string, lastTerm: number, end: number, granted: boolean]> = [
-    ['', 0, 0, true], ['1', 0, 0, false], ['1', 1, 1, true], ['1', 1, 2, true], ['1 1', 1, 1, false],
-    ['1', 2, 1, true], ['1 1 1', 2, 1, true], ['2', 1, 9, false], ['1 2', 1, 9, false], ['1 2', 2, 2, true]
+    ['', 0, 0, true],
+    ['1', 0, 0, false],
+    ['1', 1, 1, true],
+    ['1', 1, 2, true],
+    ['1 1', 1, 1, false],
+    ['1', 2, 1, true],
+    ['1 1 1', 2, 1, true],
+    ['2', 1, 9, false],
+    ['1 2', 1, 9, false],
+    ['1 2', 2, 2, true]
   ]
   for (const [own, lastTerm, end, granted] of cases) {
     for (const kind of ['vote', 'pre-vote'] as const) {
@@ -215,7 +262,11 @@ t.test('an older save that completes does not stand for a newer one', async t =>
   member.raft.persisted(first.term, first.vote)
   t.same(member.sent, [])
   member.persisted()
-  t.match(member.sent, [{ kind: 'voted', to: 3, term: 2, granted: true }], 'the answer to the older term is not wanted any more')
+  t.match(
+    member.sent,
+    [{ kind: 'voted', to: 3, term: 2, granted: true }],
+    'the answer to the older term is not wanted any more'
+  )
 })
 
 t.test('thesis 9.6, pre-vote: who was cut off does not raise the term of the others', async t => {
@@ -388,7 +439,9 @@ class SlowVotes {
       if (member.saving?.term === state.term && member.saving.vote === state.vote) member.saving = undefined
       member.raft.persisted(state.term, state.vote)
     }
-    if (this.#writing === undefined && member.saving !== undefined) this.#writing = { state: member.saving, left: this.#ticks }
+    if (this.#writing === undefined && member.saving !== undefined) {
+      this.#writing = { state: member.saving, left: this.#ticks }
+    }
   }
 }
 

@@ -46,7 +46,11 @@ t.test('when all are full one of them leads after some timeouts, appends nothing
   const { term } = leader.raft
   t.same([leader.raft.canAppend, leader.raft.highWatermark, shapeOf(leader)], [false, 1, '0-1@1 a'])
   group.run(300)
-  t.same([group.leader, leader.raft.term, leader.raft.quiescent], [leader, term, false], 'nobody tries again, and it looks out for room')
+  t.same(
+    [group.leader, leader.raft.term, leader.raft.quiescent],
+    [leader, term, false],
+    'nobody tries again, and it looks out for room'
+  )
 })
 
 t.test('room at the leader: it commits in its term', async t => {

@@ -5,7 +5,10 @@ import type { Member } from './kit.ts'
 import type { Batch } from './memory-log.ts'
 
 /** How far a log goes: what votes are given by. */
-interface Tip { readonly term: number, readonly end: number }
+interface Tip {
+  readonly term: number
+  readonly end: number
+}
 
 /** What the checks want to know of a member. */
 export interface Seen {
@@ -45,7 +48,10 @@ export function see ({ self, raft, log }: Member): Seen {
     durable: durableEnd,
     batches,
     tip: { term: log.lastTerm, end: endOffset },
-    durableTip: { term: written?.term ?? log.epochs.findLast(({ start }) => start < startOffset)?.term ?? 0, end: durableEnd }
+    durableTip: {
+      term: written?.term ?? log.epochs.findLast(({ start }) => start < startOffset)?.term ?? 0,
+      end: durableEnd
+    }
   }
 }
 
@@ -69,11 +75,15 @@ export function check (members: readonly Seen[], memory: Memory, changing: boole
     }
   }
   for (const member of members) {
-    const lacked = member.leads ? committed.find(([batch, since]) => since < member.term && !holds(member, batch)) : undefined
+    const lacked = member.leads
+      ? committed.find(([batch, since]) => since < member.term && !holds(member, batch))
+      : undefined
     if (lacked !== undefined) return `leader completeness: a leader lacks what was committed before, ${lacked[0].key}`
   }
   for (const [batch] of committed) {
-    if (!changing && !isOnMajority(members, batch)) return `durability: ${batch.key} is committed, and not on the disks of a majority`
+    if (!changing && !isOnMajority(members, batch)) {
+      return `durability: ${batch.key} is committed, and not on the disks of a majority`
+    }
     if (couldLose(members, batch)) return `electability: who lacks ${batch.key}, which is committed, could be elected`
   }
   if (!doLogsMatch(members)) return 'log matching: same offset and term, and something else there or before'

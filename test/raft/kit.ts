@@ -23,9 +23,21 @@ export interface MemberOptions {
   readonly machine: Machine
 }
 
-export interface HardState { readonly term: Term, readonly vote: MemberId }
-interface Load { readonly to: MemberId, readonly offset: Offset, readonly endOffset: Offset, readonly bytesMax: number }
-interface Reset { readonly offset: Offset, readonly previousTerm: Term, readonly entries: readonly ConfigurationEntry[] }
+export interface HardState {
+  readonly term: Term
+  readonly vote: MemberId
+}
+interface Load {
+  readonly to: MemberId
+  readonly offset: Offset
+  readonly endOffset: Offset
+  readonly bytesMax: number
+}
+interface Reset {
+  readonly offset: Offset
+  readonly previousTerm: Term
+  readonly entries: readonly ConfigurationEntry[]
+}
 
 export const defaultOptions: MemberOptions = {
   configuration: votersOnly([]),
@@ -63,7 +75,12 @@ export class Member implements RaftPort {
 
   start (highWatermark: Offset, amnesia?: 'maybe' | 'surely'): Raft {
     const { timing, limits, machine } = this.options
-    const entries = [this.base, ...this.log.batches.filter(batch => batch.kind === 'configuration' && batch.base > this.base.offset).map(batch => ({ offset: batch.base, configuration: batch.configuration! }))]
+    const entries = [
+      this.base,
+      ...this.log.batches.filter(batch => batch.kind === 'configuration' && batch.base > this.base.offset).map(
+        batch => ({ offset: batch.base, configuration: batch.configuration! })
+      )
+    ]
     const configurations = new machine.Configurations(entries)
     const { voters, outgoing } = configurations.current
     const single = voters.length === 1 && outgoing.length === 0 && voters[0] === this.self
@@ -83,12 +100,20 @@ export class Member implements RaftPort {
 
   // ---- what the machine asks for
 
-  send (message: RaftMessage): void { this.sent.push(message) }
+  send (message: RaftMessage): void {
+    this.sent.push(message)
+  }
 
-  persist (term: Term, vote: MemberId): void { this.saving = { term, vote } }
+  persist (term: Term, vote: MemberId): void {
+    this.saving = { term, vote }
+  }
 
-  isAmnesiaNoted (): boolean { return false }
-  stray (offset: Offset): void { throw new Error(`what is committed is never cut: ${offset}`) }
+  isAmnesiaNoted (): boolean {
+    return false
+  }
+  stray (offset: Offset): void {
+    throw new Error(`what is committed is never cut: ${offset}`)
+  }
 
   append (bytes: readonly Uint8Array[], from: Offset): void {
     assert(from === this.log.endOffset, 'batches are appended at the end')
@@ -103,9 +128,13 @@ export class Member implements RaftPort {
     if (configured) this.raft.configured()
   }
 
-  appendLeaderChange (): Offset { return this.control('leader-change') }
+  appendLeaderChange (): Offset {
+    return this.control('leader-change')
+  }
 
-  appendConfiguration (configuration: Configuration): Offset { return this.control('configuration', configuration) }
+  appendConfiguration (configuration: Configuration): Offset {
+    return this.control('configuration', configuration)
+  }
 
   control (kind: BatchKind, configuration?: Configuration): Offset {
     const { endOffset } = this.log
@@ -135,15 +164,22 @@ export class Member implements RaftPort {
   reset (offset: Offset, previousTerm: Term, state: Uint8Array): void {
     assert(this.log.writable, 'nothing else is going on')
     this.log.writable = false
-    this.resetting = { offset, previousTerm, entries: JSON.parse(new TextDecoder().decode(state)) as ConfigurationEntry[] }
+    this.resetting = {
+      offset,
+      previousTerm,
+      entries: JSON.parse(new TextDecoder().decode(state)) as ConfigurationEntry[]
+    }
   }
 
-  random (): number { return this.options.random?.() ?? (this.self * 3 % 8) / 8 }
+  random (): number {
+    return this.options.random?.() ?? (this.self * 3 % 8) / 8
+  }
 
   // ---- what a test lets happen
 
   get canWork (): boolean {
-    return this.saving !== undefined || this.truncating !== undefined || this.resetting !== undefined || this.loads.length > 0 ||
+    return this.saving !== undefined || this.truncating !== undefined || this.resetting !== undefined ||
+      this.loads.length > 0 ||
       this.log.durableEnd < this.log.endOffset
   }
 
@@ -229,15 +265,21 @@ export class Member implements RaftPort {
     return base
   }
 
-  step (message: RaftMessage): void { if (!this.crashed) this.raft.step(message) }
+  step (message: RaftMessage): void {
+    if (!this.crashed) this.raft.step(message)
+  }
 
-  crash (): void { this.crashed = true }
+  crash (): void {
+    this.crashed = true
+  }
 
   /**
    * Comes back with what is on disk.
    * @param lost  with `amnesia`: what the disk had not really kept, from there on
    */
-  restart (options: { readonly amnesia?: 'maybe' | 'surely', readonly lost?: Offset, readonly highWatermark?: Offset } = {}): void {
+  restart (
+    options: { readonly amnesia?: 'maybe' | 'surely', readonly lost?: Offset, readonly highWatermark?: Offset } = {}
+  ): void {
     const { log } = this
     this.crashed = false
     this.saving = this.truncating = this.resetting = undefined
@@ -268,7 +310,10 @@ export class Member implements RaftPort {
   }
 }
 
-export type GroupOptions = Partial<Omit<MemberOptions, 'timing' | 'limits'>> & { readonly timing?: Partial<RaftTiming>, readonly limits?: Partial<RaftLimits> }
+export type GroupOptions = Partial<Omit<MemberOptions, 'timing' | 'limits'>> & {
+  readonly timing?: Partial<RaftTiming>
+  readonly limits?: Partial<RaftLimits>
+}
 
 /** Some members and what is on its way between them, oldest first. */
 export class Group {
@@ -298,10 +343,14 @@ export class Group {
     return new Member(id, options)
   }
 
-  at (id: number): Member { return this.members.get(id as MemberId)! }
+  at (id: number): Member {
+    return this.members.get(id as MemberId)!
+  }
 
   get leader (): Member | undefined {
-    return [...this.members.values()].filter(member => member.raft.role === 'leader' && !member.crashed).sort((a, b) => b.raft.term - a.raft.term)[0]
+    return [...this.members.values()].filter(member => member.raft.role === 'leader' && !member.crashed).sort((a, b) =>
+      b.raft.term - a.raft.term
+    )[0]
   }
 
   /** Takes into the bag what was sent. */
@@ -327,7 +376,9 @@ export class Group {
   }
 
   tick (...ids: number[]): void {
-    for (const member of this.members.values()) if (!member.crashed && (ids.length === 0 || ids.includes(member.self))) member.raft.tick()
+    for (const member of this.members.values()) {
+      if (!member.crashed && (ids.length === 0 || ids.includes(member.self))) member.raft.tick()
+    }
     this.collect()
   }
 

@@ -25,7 +25,8 @@ function asleep (count = 3): Group {
   return group
 }
 
-const sleepers = (group: Group): number[] => [...group.members.values()].filter(({ raft }) => raft.quiescent).map(({ self }) => self)
+const sleepers = (group: Group): number[] =>
+  [...group.members.values()].filter(({ raft }) => raft.quiescent).map(({ self }) => self)
 
 // ---- transfer
 
@@ -182,7 +183,11 @@ t.test('an append wakes it, and then it sleeps again', async t => {
 })
 
 t.test('it does not sleep while something is not committed, not durable, or not known to be there', async t => {
-  for (const lost of [without(3), ({ kind }: RaftMessage) => kind !== 'entries-appended', ({ kind }: RaftMessage) => kind !== 'heartbeat-answered']) {
+  for (const lost of [
+    without(3),
+    ({ kind }: RaftMessage) => kind !== 'entries-appended',
+    ({ kind }: RaftMessage) => kind !== 'heartbeat-answered'
+  ]) {
     const group = led()
     group.at(1).propose('b')
     group.run(9, lost)
@@ -192,7 +197,16 @@ t.test('it does not sleep while something is not committed, not durable, or not 
 
 t.test('a follower that lacks something does not sleep, whatever it is told', async t => {
   const group = led()
-  const quiesce = { kind: 'heartbeat', from: id(1), to: id(2), term: 1 as Term, highWatermark: 2 as Offset, sentEnd: 2 as Offset, readRound: 0, quiesce: true } as const
+  const quiesce = {
+    kind: 'heartbeat',
+    from: id(1),
+    to: id(2),
+    term: 1 as Term,
+    highWatermark: 2 as Offset,
+    sentEnd: 2 as Offset,
+    readRound: 0,
+    quiesce: true
+  } as const
   group.at(2).step(quiesce)
   t.notOk(group.at(2).raft.quiescent)
   t.match(group.at(2).sent, [{ kind: 'heartbeat-answered', endOffset: 1, sentEnd: 2 }])
@@ -292,7 +306,9 @@ t.test('the leader of a group that sleeps restarts, and nobody tells the others:
 })
 
 t.test('a follower or learner of a group that sleeps restarts: it asks, and is told', async t => {
-  const group = new Group([1, 2, 3, 4], { configuration: { voters: [id(1), id(2), id(3)], outgoing: [], learners: [id(4)] } })
+  const group = new Group([1, 2, 3, 4], {
+    configuration: { voters: [id(1), id(2), id(3)], outgoing: [], learners: [id(4)] }
+  })
   group.elect(1)
   group.at(1).propose('a')
   group.run(12)
@@ -322,7 +338,15 @@ t.test('a single voter needs no clock', async t => {
 
 function vote (group: Group, from: number, to: number): unknown {
   const { log, raft } = group.at(from)
-  group.at(to).raft.step({ kind: 'pre-vote', from: id(from), to: id(to), term: raft.term + 1 as Term, round: 1, lastTerm: log.lastTerm, endOffset: log.endOffset })
+  group.at(to).raft.step({
+    kind: 'pre-vote',
+    from: id(from),
+    to: id(to),
+    term: raft.term + 1 as Term,
+    round: 1,
+    lastTerm: log.lastTerm,
+    endOffset: log.endOffset
+  })
   return group.at(to).sent.splice(0)
 }
 
@@ -349,7 +373,15 @@ t.test('a voter that may have forgotten votes for nobody, and does not try to le
   for (const how of ['maybe', 'surely'] as const) {
     const { group, member } = withAmnesia(how)
     t.match(vote(group, 1, 2), [{ kind: 'pre-voted', granted: false }])
-    member.raft.step({ kind: 'vote', from: id(3), to: id(2), term: 2 as Term, lastTerm: 9 as Term, endOffset: 9 as Offset, transfer: true })
+    member.raft.step({
+      kind: 'vote',
+      from: id(3),
+      to: id(2),
+      term: 2 as Term,
+      lastTerm: 9 as Term,
+      endOffset: 9 as Offset,
+      transfer: true
+    })
     member.work()
     t.match(member.sent.at(-1), { kind: 'voted', granted: false })
     member.raft.campaign()
@@ -377,7 +409,7 @@ t.test('what a new leader calls committed is not the whole of it before it has c
     group.tick(1)
     group.settle(message => without(3)(message) && !(message.kind === 'append-entries' && message.batches.length > 0))
   }
-  t.ok(member.raft.amnesia, 'everything below the leader\'s mark is here, and that says nothing')
+  t.ok(member.raft.amnesia, "everything below the leader's mark is here, and that says nothing")
   group.run(20)
   t.notOk(member.raft.amnesia)
 })

@@ -11,11 +11,15 @@ import { describe, makeBatch } from './memory-log.ts'
 t.setTimeout(600_000)
 
 const ids = (...numbers: number[]): MemberId[] => numbers as MemberId[]
-const without = (...numbers: number[]) => ({ from, to }: RaftMessage): boolean => !numbers.includes(from) && !numbers.includes(to)
+const without = (...numbers: number[]) => ({ from, to }: RaftMessage): boolean =>
+  !numbers.includes(from) && !numbers.includes(to)
 
 /** Runs members up to `count`, of which those in `voters` are in the group. */
 function groupOf (voters: readonly number[], count: number, options: GroupOptions = {}): Group {
-  const group = new Group(Array.from({ length: count }, (_, index) => index + 1), { configuration: votersOnly(voters as MemberId[]), ...options })
+  const group = new Group(Array.from({ length: count }, (_, index) => index + 1), {
+    configuration: votersOnly(voters as MemberId[]),
+    ...options
+  })
   group.elect(voters[0]!)
   return group
 }
@@ -26,10 +30,15 @@ function setTarget (group: Group, voters: readonly number[], learners: readonly 
 }
 
 function history (group: Group, id: number): string[] {
-  return group.at(id).log.batches.filter(batch => batch.configuration !== undefined).map(batch => describe(batch.configuration!))
+  return group.at(id).log.batches.filter(batch => batch.configuration !== undefined).map(batch =>
+    describe(batch.configuration!)
+  )
 }
 
-const target = (...voters: number[]): { voters: MemberId[], learners: MemberId[] } => ({ voters: ids(...voters), learners: [] })
+const target = (...voters: number[]): { voters: MemberId[], learners: MemberId[] } => ({
+  voters: ids(...voters),
+  learners: []
+})
 
 /** Leader 1 hands over to 2, which then hears of {1, 2, `third`} as number `generation`. */
 function toldBySuccessor (group: Group, third: number, generation: number): void {
@@ -153,7 +162,9 @@ t.test('joint consensus: both majorities elect, and both commit', async t => {
 })
 
 t.test('a new leader goes on where its log stands: it leaves joint consensus by itself', async t => {
-  const other = new Group([1, 2, 3, 4], { configuration: { voters: ids(1, 2, 4), outgoing: ids(1, 2, 3), learners: [] } })
+  const other = new Group([1, 2, 3, 4], {
+    configuration: { voters: ids(1, 2, 4), outgoing: ids(1, 2, 3), learners: [] }
+  })
   other.at(1).fill('1')
   other.elect(1)
   other.run(20)
@@ -193,7 +204,11 @@ t.test('voters become learners, and learners voters', async t => {
   const group = groupOf([1, 2, 3], 4)
   setTarget(group, [1, 2, 4], [3])
   group.run(20)
-  t.same(history(group, 1), ['voters 1,2,3 learners 4', 'voters 1,2,4 outgoing 1,2,3 learners 3', 'voters 1,2,4 learners 3'])
+  t.same(history(group, 1), [
+    'voters 1,2,3 learners 4',
+    'voters 1,2,4 outgoing 1,2,3 learners 3',
+    'voters 1,2,4 learners 3'
+  ])
   group.at(1).propose('a')
   group.settle(without(2, 4))
   t.equal(group.at(1).raft.highWatermark, group.at(1).log.endOffset - 1, 'a learner counts for nothing')
@@ -287,7 +302,10 @@ t.test('thesis 4.2.2: who is removed by what is not committed may be the only on
 })
 
 t.test('who is removed by what is not committed votes: the others may not have that entry, and need it', async t => {
-  const group = new Group([1, 2, 3], { configuration: { voters: ids(1), outgoing: ids(1, 2, 3), learners: [] }, timing: { checkQuorum: false } })
+  const group = new Group([1, 2, 3], {
+    configuration: { voters: ids(1), outgoing: ids(1, 2, 3), learners: [] },
+    timing: { checkQuorum: false }
+  })
   group.at(1).fill('1 2')
   group.at(2).fill('1')
   group.at(2).log.append(makeBatch(1, 2, 1, 'configuration', '', 100, votersOnly(ids(1))))

@@ -24,11 +24,30 @@ const known = new Map<string, Batch>()
 const knownMax = 100_000
 
 /** The same content is the same object, so that batches can be compared and kept cheaply. */
-export function makeBatch (base: number, end: number, term: number, kind: BatchKind, text: string, size: number, configuration?: Configuration): Batch {
-  const key = `${base}-${end}@${term} ${kind === 'data' ? text : kind === 'configuration' ? describe(configuration!) : kind}${size === 100 ? '' : ` ${size}B`}`
+export function makeBatch (
+  base: number,
+  end: number,
+  term: number,
+  kind: BatchKind,
+  text: string,
+  size: number,
+  configuration?: Configuration
+): Batch {
+  const key = `${base}-${end}@${term} ${
+    kind === 'data' ? text : kind === 'configuration' ? describe(configuration!) : kind
+  }${size === 100 ? '' : ` ${size}B`}`
   let batch = known.get(key)
   if (batch === undefined) {
-    batch = { base: base as Offset, end: end as Offset, term: term as Term, kind, text, configuration, bytes: new Uint8Array(size), key }
+    batch = {
+      base: base as Offset,
+      end: end as Offset,
+      term: term as Term,
+      kind,
+      text,
+      configuration,
+      bytes: new Uint8Array(size),
+      key
+    }
     batches.set(batch.bytes, batch)
     if (known.size === knownMax) known.clear()
     known.set(key, batch)
@@ -44,10 +63,15 @@ export function batchOf (bytes: Uint8Array): Batch {
 
 export function describe ({ voters, outgoing, learners, generation }: Configuration): string {
   const joint = outgoing.length > 0 ? ` outgoing ${outgoing.join(',')}` : ''
-  return `voters ${voters.join(',')}${joint}${learners.length > 0 ? ` learners ${learners.join(',')}` : ''}${generation === undefined ? '' : `, wanted ${generation}.`}`
+  return `voters ${voters.join(',')}${joint}${learners.length > 0 ? ` learners ${learners.join(',')}` : ''}${
+    generation === undefined ? '' : `, wanted ${generation}.`
+  }`
 }
 
-interface Epoch { readonly term: Term, readonly start: Offset }
+interface Epoch {
+  readonly term: Term
+  readonly start: Offset
+}
 
 export class MemoryLog implements RaftLog {
   startOffset = 0 as Offset
@@ -60,9 +84,13 @@ export class MemoryLog implements RaftLog {
   memoryStart = 0 as Offset
   #epochs: readonly Epoch[] = []
 
-  get lastTerm (): Term { return this.#epochs.at(-1)?.term ?? 0 as Term }
+  get lastTerm (): Term {
+    return this.#epochs.at(-1)?.term ?? 0 as Term
+  }
 
-  get epochs (): readonly Epoch[] { return this.#epochs }
+  get epochs (): readonly Epoch[] {
+    return this.#epochs
+  }
 
   clone (): MemoryLog {
     const log = new MemoryLog()
@@ -115,7 +143,12 @@ export class MemoryLog implements RaftLog {
     assert(batch.term >= this.lastTerm && batch.end > batch.base, 'terms and offsets only grow')
     this.batches = [...this.batches, batch]
     this.endOffset = batch.end
-    if (batch.term !== this.lastTerm) this.#epochs = [...this.#epochs.filter(epoch => epoch.start < batch.base), { term: batch.term, start: batch.base }]
+    if (batch.term !== this.lastTerm) {
+      this.#epochs = [...this.#epochs.filter(epoch => epoch.start < batch.base), {
+        term: batch.term,
+        start: batch.base
+      }]
+    }
   }
 
   /** Nothing at or after `end` exists any more. */
@@ -130,15 +163,24 @@ export class MemoryLog implements RaftLog {
 
   resetTo (offset: Offset, previousTerm: Term): void {
     this.batches = []
-    this.startOffset = this.endOffset = this.durableEnd = this.memoryStart = offset
+    this.startOffset =
+      this.endOffset =
+      this.durableEnd =
+      this.memoryStart =
+        offset
     this.#epochs = offset === 0 ? [] : [{ term: previousTerm, start: offset - 1 as Offset }]
   }
 
   /** Retention: what ends at or before `start` is given up. */
   startAt (start: Offset): void {
-    assert(start <= this.durableEnd && this.batches.every(batch => batch.end <= start || batch.base >= start), 'retention gives up whole batches')
+    assert(
+      start <= this.durableEnd && this.batches.every(batch => batch.end <= start || batch.base >= start),
+      'retention gives up whole batches'
+    )
     this.batches = this.batches.filter(batch => batch.base >= start)
     this.startOffset = start
-    this.#epochs = this.#epochs.filter((_, index) => this.#epochs[index + 1] === undefined || this.#epochs[index + 1]!.start >= start)
+    this.#epochs = this.#epochs.filter((_, index) =>
+      this.#epochs[index + 1] === undefined || this.#epochs[index + 1]!.start >= start
+    )
   }
 }

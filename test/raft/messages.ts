@@ -11,9 +11,26 @@ const between = { from: member, to: member, term }
 
 /** One arbitrary for each kind; a kind or field that is missing here does not compile. */
 const byKind = {
-  'pre-vote': fc.record({ kind: fc.constant('pre-vote' as const), ...between, round: fc.nat(65535), lastTerm: term, endOffset: offset }),
-  'pre-voted': fc.record({ kind: fc.constant('pre-voted' as const), ...between, round: fc.nat(65535), granted: fc.boolean() }),
-  vote: fc.record({ kind: fc.constant('vote' as const), ...between, lastTerm: term, endOffset: offset, transfer: fc.boolean() }),
+  'pre-vote': fc.record({
+    kind: fc.constant('pre-vote' as const),
+    ...between,
+    round: fc.nat(65535),
+    lastTerm: term,
+    endOffset: offset
+  }),
+  'pre-voted': fc.record({
+    kind: fc.constant('pre-voted' as const),
+    ...between,
+    round: fc.nat(65535),
+    granted: fc.boolean()
+  }),
+  vote: fc.record({
+    kind: fc.constant('vote' as const),
+    ...between,
+    lastTerm: term,
+    endOffset: offset,
+    transfer: fc.boolean()
+  }),
   voted: fc.record({ kind: fc.constant('voted' as const), ...between, granted: fc.boolean() }),
   'append-entries': fc.record({
     kind: fc.constant('append-entries' as const),
@@ -25,10 +42,38 @@ const byKind = {
     highWatermark: offset,
     batches: fc.array(bytes, { maxLength: 6 })
   }),
-  'entries-appended': fc.record({ kind: fc.constant('entries-appended' as const), ...between, rejected: fc.boolean(), endOffset: offset, offset, hintTerm: term, amnesia: fc.boolean() }).map(message => ({ ...message, amnesia: message.amnesia && !message.rejected })),
-  heartbeat: fc.record({ kind: fc.constant('heartbeat' as const), ...between, highWatermark: offset, sentEnd: offset, readRound: offset, quiesce: fc.boolean() }),
-  'heartbeat-answered': fc.record({ kind: fc.constant('heartbeat-answered' as const), ...between, sentEnd: offset, endOffset: offset, readRound: offset }),
-  'reset-log': fc.record({ kind: fc.constant('reset-log' as const), ...between, offset, previousTerm: term, highWatermark: offset, state: bytes }),
+  'entries-appended': fc.record({
+    kind: fc.constant('entries-appended' as const),
+    ...between,
+    rejected: fc.boolean(),
+    endOffset: offset,
+    offset,
+    hintTerm: term,
+    amnesia: fc.boolean()
+  }).map(message => ({ ...message, amnesia: message.amnesia && !message.rejected })),
+  heartbeat: fc.record({
+    kind: fc.constant('heartbeat' as const),
+    ...between,
+    highWatermark: offset,
+    sentEnd: offset,
+    readRound: offset,
+    quiesce: fc.boolean()
+  }),
+  'heartbeat-answered': fc.record({
+    kind: fc.constant('heartbeat-answered' as const),
+    ...between,
+    sentEnd: offset,
+    endOffset: offset,
+    readRound: offset
+  }),
+  'reset-log': fc.record({
+    kind: fc.constant('reset-log' as const),
+    ...between,
+    offset,
+    previousTerm: term,
+    highWatermark: offset,
+    state: bytes
+  }),
   'timeout-now': fc.record({ kind: fc.constant('timeout-now' as const), ...between })
 } satisfies { [Kind in RaftMessage['kind']]: fc.Arbitrary<Plain<Extract<RaftMessage, { kind: Kind }>>> }
 
@@ -39,8 +84,13 @@ export const raftMessages = fc.oneof(...Object.values(byKind)) as unknown as fc.
 
 /** One of each kind, the same in every run. */
 export function oneOfEachKind (): RaftMessage[] {
-  return Object.values(byKind).map(arbitrary => fc.sample(arbitrary as fc.Arbitrary<unknown>, { seed: 5, numRuns: 1 })[0] as RaftMessage)
+  return Object.values(byKind).map(arbitrary =>
+    fc.sample(arbitrary as fc.Arbitrary<unknown>, { seed: 5, numRuns: 1 })[0] as RaftMessage
+  )
 }
 
-export const groupKeys = fc.tuple(fc.uint8Array({ minLength: 16, maxLength: 16 }), fc.integer({ min: 0, max: 0x7fffffff }))
+export const groupKeys = fc.tuple(
+  fc.uint8Array({ minLength: 16, maxLength: 16 }),
+  fc.integer({ min: 0, max: 0x7fffffff })
+)
   .map(([id, partition]) => `${Buffer.from(id).toString('hex')}-${partition}` as RaftGroupKey)

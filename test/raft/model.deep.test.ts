@@ -15,7 +15,9 @@ t.setTimeout(600_000)
 const statesMax = 4_000
 
 function told ({ violation, states }: Outcome): string {
-  return violation === undefined ? `nothing within ${states} states` : `${violation.what}\n${violation.trace.join('\n')}\n${violation.members.join('\n')}`
+  return violation === undefined
+    ? `nothing within ${states} states`
+    : `${violation.what}\n${violation.trace.join('\n')}\n${violation.members.join('\n')}`
 }
 
 t.test('nothing goes wrong', async t => {
@@ -23,7 +25,10 @@ t.test('nothing goes wrong', async t => {
   for (const [name, make] of Object.entries(scenarios)) {
     const outcome = explore({ depthMax: 100, statesMax, sample: samples(50), ...make(machine) })
     t.equal(outcome.violation, undefined, `${name}: ${told(outcome)}`)
-    t.ok(outcome.states >= statesMax || outcome.complete, `${name}: ${outcome.states} states, ${outcome.transitions} steps, ${outcome.depth} deep`)
+    t.ok(
+      outcome.states >= statesMax || outcome.complete,
+      `${name}: ${outcome.states} states, ${outcome.transitions} steps, ${outcome.depth} deep`
+    )
   }
 })
 
@@ -31,7 +36,11 @@ t.test('planted bugs are found', async t => {
   for (const [name, { changes, scenario, budget, found, stuck }] of Object.entries(bugs)) {
     const machine = await loadVariant([...smallBounds, ...changes])
     const outcome = explore({
-      depthMax: 100, statesMax: 30_000, ...scenarios[scenario]!(machine), ...(budget === undefined ? {} : { budget }), ...(stuck === true ? { sample: samples(1) } : {})
+      depthMax: 100,
+      statesMax: 30_000,
+      ...scenarios[scenario]!(machine),
+      ...(budget === undefined ? {} : { budget }),
+      ...(stuck === true ? { sample: samples(1) } : {})
     })
     t.match(outcome.violation?.what ?? '', found, `${name}: ${told(outcome)}`)
   }

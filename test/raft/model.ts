@@ -55,7 +55,11 @@ export interface Outcome {
   readonly memberStates: number
   /** Everything within the bounds was seen. */
   readonly complete: boolean
-  readonly violation: { readonly what: string, readonly trace: readonly string[], readonly members: readonly string[] } | undefined
+  readonly violation: {
+    readonly what: string
+    readonly trace: readonly string[]
+    readonly members: readonly string[]
+  } | undefined
 }
 
 interface Known extends Seen {
@@ -78,7 +82,10 @@ interface State {
   readonly index: number
 }
 
-interface Failure { readonly what: string, readonly label: string }
+interface Failure {
+  readonly what: string
+  readonly label: string
+}
 
 const kinds = ['campaign', 'tick', 'propose', 'crash', 'double', 'diskFailure', 'transfer', 'linkDown'] as const
 
@@ -115,11 +122,21 @@ class Explorer {
     const left = kinds.map(kind => budget[kind] ?? 0)
     let frontier: State[] = []
     const outcome = (depth: number, complete: boolean, violation?: Outcome['violation']): Outcome => ({
-      states: this.#seen.size, transitions: this.#transitions, depth, memberStates: this.#known.length, complete, violation
+      states: this.#seen.size,
+      transitions: this.#transitions,
+      depth,
+      memberStates: this.#known.length,
+      complete,
+      violation
     })
     const first = this.#add(
-      [...group.members.values()].map(member => this.#number(cloneMember(member))), group.bag.map(message => this.#messageNumber(message)),
-      left, this.#remember(this.#exploration.memory ?? nothing), -1, () => 'start')
+      [...group.members.values()].map(member => this.#number(cloneMember(member))),
+      group.bag.map(message => this.#messageNumber(message)),
+      left,
+      this.#remember(this.#exploration.memory ?? nothing),
+      -1,
+      () => 'start'
+    )
     if (typeof first === 'string') return outcome(0, false, { what: first, trace: [], members: [] })
     frontier.push(first!)
     for (let depth = 0; depth < depthMax; depth++) {
@@ -157,7 +174,9 @@ class Explorer {
     for (let at = state.index; at >= 0; at = this.#parents[at]!) trace.push(this.#labels[at]!)
     const members = state.members.map(number => {
       const { member } = this.#known[number]!
-      return `${member.raft.toString()} log ${member.log.batches.map(batch => batch.key).join(' | ')} durable ${member.log.durableEnd}`
+      return `${member.raft.toString()} log ${
+        member.log.batches.map(batch => batch.key).join(' | ')
+      } durable ${member.log.durableEnd}`
     })
     return { what, trace: [...trace.reverse().slice(1), label], members }
   }
@@ -203,7 +222,10 @@ class Explorer {
       const member = cloneMember(known.member)
       let failure = tried(() => act(member))
       const sent = member.sent.splice(0).map(message => this.#messageNumber(message))
-      if (failure === undefined && member.raft.highWatermark < known.highWatermark && command !== 'crash' && command !== 'diskFailure') failure = 'the high watermark of a running member went back'
+      if (
+        failure === undefined && member.raft.highWatermark < known.highWatermark && command !== 'crash' &&
+        command !== 'diskFailure'
+      ) failure = 'the high watermark of a running member went back'
       result = failure === undefined ? { to: this.#number(member), sent, failure } : { to: number, sent: [], failure }
       known.results.set(command, result)
     }
@@ -234,25 +256,50 @@ class Explorer {
       if (member.truncating !== undefined) go(at, 'cut', member => member.wasCut())
       if (member.resetting !== undefined) go(at, 'reset', member => member.wasReset())
       if (member.loads.length > 0) go(at, 'loaded', member => member.loaded())
-      if (may('campaign') && !leads && member.raft.term < (this.#exploration.termMax ?? Infinity)) go(at, 'campaign', member => member.raft.campaign(), 'campaign')
-      if (may('tick')) go(at, 'tick', member => member.raft.tick(), 'tick')
-      if (may('propose') && member.raft.canAppend) go(at, 'propose', member => { member.propose(`of ${member.self}`) }, 'propose')
-      if (may('crash')) go(at, 'crash', member => member.restart(), 'crash')
-      if (may('diskFailure') && member.log.durableEnd < member.log.endOffset && member.truncating === undefined) go(at, 'diskFailure', failDisk, 'diskFailure')
-      if (may('transfer') && leads) {
-        for (const to of ids) if (to !== member.self) go(at, `transfer ${to}`, member => { member.raft.leading!.transfer(to) }, 'transfer')
+      if (may('campaign') && !leads && member.raft.term < (this.#exploration.termMax ?? Infinity)) {
+        go(at, 'campaign', member => member.raft.campaign(), 'campaign')
       }
-      if (may('linkDown') && member.raft.leader !== 0 && !leads) go(at, 'linkDown', member => member.raft.peerStatus(member.raft.leader, false), 'linkDown')
+      if (may('tick')) go(at, 'tick', member => member.raft.tick(), 'tick')
+      if (may('propose') && member.raft.canAppend) {
+        go(at, 'propose', member => {
+          member.propose(`of ${member.self}`)
+        }, 'propose')
+      }
+      if (may('crash')) go(at, 'crash', member => member.restart(), 'crash')
+      if (may('diskFailure') && member.log.durableEnd < member.log.endOffset && member.truncating === undefined) {
+        go(at, 'diskFailure', failDisk, 'diskFailure')
+      }
+      if (may('transfer') && leads) {
+        for (const to of ids) {
+          if (to !== member.self) {
+            go(at, `transfer ${to}`, member => {
+              member.raft.leading!.transfer(to)
+            }, 'transfer')
+          }
+        }
+      }
+      if (may('linkDown') && member.raft.leader !== 0 && !leads) {
+        go(at, 'linkDown', member => member.raft.peerStatus(member.raft.leader, false), 'linkDown')
+      }
     }
     return failure
   }
 
   #label (at: number, command: string, spent: Spent | undefined, message: number): string {
-    return message < 0 ? `${this.#ids[at]} ${command}` : `${spent === 'double' ? 'deliver and keep' : 'deliver'} ${this.#messageKeys[message]!}`
+    return message < 0
+      ? `${this.#ids[at]} ${command}`
+      : `${spent === 'double' ? 'deliver and keep' : 'deliver'} ${this.#messageKeys[message]!}`
   }
 
   /** @returns what went wrong */
-  #go (state: State, at: number, command: string, act: (member: Member) => void, spent: Spent | undefined, message: number): string | undefined {
+  #go (
+    state: State,
+    at: number,
+    command: string,
+    act: (member: Member) => void,
+    spent: Spent | undefined,
+    message: number
+  ): string | undefined {
     this.#transitions++
     const result = this.#result(state.members[at]!, command, act)
     if (result.failure !== undefined) return result.failure
@@ -266,14 +313,32 @@ class Explorer {
       left[kinds.indexOf(spent)]!--
     }
     for (const sent of result.sent) if (this.#receivers[sent]! >= 0) bag.push(sent) // else to somebody who is gone
-    const found = this.#add(members, bag, left, state.memory, state.index, () => this.#label(at, command, spent, message))
+    const found = this.#add(
+      members,
+      bag,
+      left,
+      state.memory,
+      state.index,
+      () => this.#label(at, command, spent, message)
+    )
     if (typeof found === 'string') return found
     if (found !== undefined) this.#next.push(found)
   }
 
   /** @returns the state; undefined if it was there before; what is wrong with it */
-  #add (members: number[], bag: number[], left: number[], memory: number, parent: number, label: () => string): State | string | undefined {
-    const kept = (this.#exploration.keepsOldAnswers === true ? bag : bag.filter(message => !this.#isDead(message, members))).sort((a, b) => a - b)
+  #add (
+    members: number[],
+    bag: number[],
+    left: number[],
+    memory: number,
+    parent: number,
+    label: () => string
+  ): State | string | undefined {
+    const kept =
+      (this.#exploration.keepsOldAnswers === true ? bag : bag.filter(message => !this.#isDead(message, members))).sort((
+        a,
+        b
+      ) => a - b)
     const excess = kept.length - (this.#exploration.bagMax ?? Infinity)
     if (excess > 0) kept.splice(0, excess)
     const group = `${members.join()};${memory}`
@@ -301,7 +366,13 @@ class Explorer {
   }
 }
 
-const isAnswer: ReadonlySet<string> = new Set(['pre-voted', 'voted', 'entries-appended', 'heartbeat-answered', 'timeout-now'])
+const isAnswer: ReadonlySet<string> = new Set([
+  'pre-voted',
+  'voted',
+  'entries-appended',
+  'heartbeat-answered',
+  'timeout-now'
+])
 
 function tried (act: () => string | undefined | void): string | undefined {
   try {

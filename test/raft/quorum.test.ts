@@ -36,15 +36,23 @@ const groups = fc.record({
 }) as unknown as fc.Arbitrary<Omit<Configuration, 'learners'>>
 
 t.test('never goes back, never passes what the majorities hold, and reaches it', t => {
-  fc.assert(fc.property(groups, fc.array(fc.nat(20), { minLength: 7, maxLength: 7 }), fc.nat(20), fc.nat(20), (group, held, termStart, current) => {
-    const configuration = { ...group, learners: [] }
-    const holds = (end: number): boolean => hasQuorum(configuration, member => held[member - 1]! >= end)
-    const mark = highWatermark(configuration, ends(...held), at(termStart), at(current))
-    const possible = Math.max(...held.filter(holds), 0)
-    const single = group.voters.length === 1 && group.outgoing.length === 0
-    const expected = possible > termStart || single ? Math.max(current, possible) : current
-    return mark === expected && mark >= current && (mark === current || holds(mark))
-  }))
+  fc.assert(
+    fc.property(
+      groups,
+      fc.array(fc.nat(20), { minLength: 7, maxLength: 7 }),
+      fc.nat(20),
+      fc.nat(20),
+      (group, held, termStart, current) => {
+        const configuration = { ...group, learners: [] }
+        const holds = (end: number): boolean => hasQuorum(configuration, member => held[member - 1]! >= end)
+        const mark = highWatermark(configuration, ends(...held), at(termStart), at(current))
+        const possible = Math.max(...held.filter(holds), 0)
+        const single = group.voters.length === 1 && group.outgoing.length === 0
+        const expected = possible > termStart || single ? Math.max(current, possible) : current
+        return mark === expected && mark >= current && (mark === current || holds(mark))
+      }
+    )
+  )
   t.end()
 })
 

@@ -59,16 +59,28 @@ class Run {
     const count = amnesia ? 3 + Math.floor(this.chance.next() * 3) : 2 + Math.floor(this.chance.next() * 4)
     const voters = this.shape.changing ? 1 + Math.floor(this.chance.next() * Math.min(3, count)) : count
     this.group = new Group(Array.from({ length: count }, (_, index) => index + 1), {
-      configuration: { voters: Array.from({ length: voters }, (_, index) => index + 1) as MemberId[], outgoing: [], learners: [] },
+      configuration: {
+        voters: Array.from({ length: voters }, (_, index) => index + 1) as MemberId[],
+        outgoing: [],
+        learners: []
+      },
       timing: { heartbeatTicks: 1, electionTicks: 4, checkQuorum: likely(0.8) },
-      limits: { inflightBytesMax: likely(0.5) ? 300 : 10_000, inflightMessagesMax: likely(0.5) ? 2 : 256, messageBytesMax: likely(0.5) ? 150 : 1_000 },
+      limits: {
+        inflightBytesMax: likely(0.5) ? 300 : 10_000,
+        inflightMessagesMax: likely(0.5) ? 2 : 256,
+        messageBytesMax: likely(0.5) ? 150 : 1_000
+      },
       random: () => this.chance.next()
     })
   }
 
-  pick<T> (from: readonly T[]): T { return from[Math.floor(this.chance.next() * from.length)]! }
+  pick<T> (from: readonly T[]): T {
+    return from[Math.floor(this.chance.next() * from.length)]!
+  }
 
-  count (what: string): void { this.seen[what] = (this.seen[what] ?? 0) + 1 }
+  count (what: string): void {
+    this.seen[what] = (this.seen[what] ?? 0) + 1
+  }
 
   /** One of the things that may happen. */
   step (): void {
@@ -84,7 +96,9 @@ class Run {
     } else if (roll < 0.72 + shape.crashes) {
       member.crash()
       this.count('crashes')
-      for (const other of group.members.values()) if (!other.crashed && chance.next() < 0.7) other.raft.peerStatus(member.self, false)
+      for (const other of group.members.values()) {
+        if (!other.crashed && chance.next() < 0.7) other.raft.peerStatus(member.self, false)
+      }
     } else if (roll < 0.77 && shape.failing) {
       if (member.log.writable && member.log.durableEnd < member.log.endOffset) {
         this.marks.delete(member)
@@ -106,14 +120,21 @@ class Run {
     const { log } = member
     const rest = log.batches.filter(batch => batch.end > log.durableEnd)
     switch (Math.floor(this.chance.next() * 6)) {
-      case 0: member.persisted(); break
-      case 1: if (rest.length > 0) member.synced(this.pick(rest).end); break
+      case 0:
+        member.persisted()
+        break
+      case 1:
+        if (rest.length > 0) member.synced(this.pick(rest).end)
+        break
       case 2:
         member.wasCut()
         member.wasReset()
         break
-      case 3: member.loaded(); break
-      default: member.work()
+      case 3:
+        member.loaded()
+        break
+      default:
+        member.work()
     }
   }
 
@@ -134,7 +155,13 @@ class Run {
     if (mayForget) {
       // What was sent to its earlier life does not reach it: its connections are new.
       this.group.bag = this.group.bag.filter(({ from, to }) => from !== 2 && to !== 2)
-      member.restart({ amnesia: 'surely', lost: this.pick([log.startOffset, ...log.batches.filter(({ end }) => end <= log.durableEnd).map(({ end }) => end)]) })
+      member.restart({
+        amnesia: 'surely',
+        lost: this.pick([
+          log.startOffset,
+          ...log.batches.filter(({ end }) => end <= log.durableEnd).map(({ end }) => end)
+        ])
+      })
       this.count('forgot')
     } else member.restart({ ...(member.raft.amnesia ? { amnesia: 'surely' } : {}) })
     if (this.chance.next() < 0.5) member.log.memoryStart = member.log.endOffset
@@ -169,14 +196,18 @@ class Run {
       if (raft.role === 'leader' && member.log.full) this.count('steps under a full leader')
       const mark = marks.get(member) ?? 0
       if (raft.highWatermark < mark) return `the high watermark of ${member.self}, which runs, went back`
-      if (raft.highWatermark > mark && raft.role === 'leader' && !shape.amnesia && !this.isOnQuorum(member)) return `${member.self} committed what no quorum has on disk`
+      if (raft.highWatermark > mark && raft.role === 'leader' && !shape.amnesia && !this.isOnQuorum(member)) {
+        return `${member.self} committed what no quorum has on disk`
+      }
       marks.set(member, raft.highWatermark)
     }
   }
 
   /** By the configuration that committed it, which the next may have followed within the same step. */
   isOnQuorum ({ raft }: Member): boolean {
-    return raft.configurations.entries.some(({ configuration }) => hasQuorum(configuration, id => this.group.members.get(id)!.log.durableEnd >= raft.highWatermark))
+    return raft.configurations.entries.some(({ configuration }) =>
+      hasQuorum(configuration, id => this.group.members.get(id)!.log.durableEnd >= raft.highWatermark)
+    )
   }
 
   /** @returns what is wrong */
@@ -191,7 +222,9 @@ class Run {
     if (what !== undefined) return `at rest: ${what}`
     const leader = this.group.leader!
     for (const [batch] of this.memory.committed) {
-      if (batch.base >= leader.log.startOffset && !leader.log.batches.includes(batch)) return `${batch.key} was committed, and is lost`
+      if (batch.base >= leader.log.startOffset && !leader.log.batches.includes(batch)) {
+        return `${batch.key} was committed, and is lost`
+      }
     }
   }
 }
@@ -200,7 +233,11 @@ function fails (seed: number, seen?: Record<string, number>): string | undefined
   const run = new Run(seed)
   try {
     const what = run.play()
-    for (const [key, count] of Object.entries({ ...run.seen, committed: run.memory.committed.length, leaders: run.memory.leaders.length })) if (seen !== undefined) seen[key] = (seen[key] ?? 0) + count
+    for (const [key, count] of Object.entries({
+      ...run.seen,
+      committed: run.memory.committed.length,
+      leaders: run.memory.leaders.length
+    })) if (seen !== undefined) seen[key] = (seen[key] ?? 0) + count
     return what
   } catch (error) {
     return (error as Error).stack
@@ -215,7 +252,17 @@ t.test(`${seeds.length} random runs of ${steps} steps`, async t => {
   }
   t.comment(seen)
   if (only !== undefined) return t.pass(`seed ${only}`)
-  for (const [what, least] of Object.entries({ proposed: 4, committed: 5, leaders: 2, crashes: 2, changes: 1, retained: 1, 'failed disks': 0.2, 'steps under a full leader': 0.5, forgot: 0.03 })) {
+  for (const [what, least] of Object.entries({
+    proposed: 4,
+    committed: 5,
+    leaders: 2,
+    crashes: 2,
+    changes: 1,
+    retained: 1,
+    'failed disks': 0.2,
+    'steps under a full leader': 0.5,
+    forgot: 0.03
+  })) {
     t.ok((seen[what] ?? 0) >= least * seeds.length, `${what}: ${seen[what]}`)
   }
 })
@@ -224,7 +271,9 @@ t.test('the same seed gives the same run', async t => {
   const shape = (): string => {
     const run = new Run(7)
     assert(run.play() === undefined, 'it is a good one')
-    return [...run.group.members.values()].map(({ raft, log }) => `${raft.toString()} ${log.batches.map(({ key }) => key).join()}`).join('\n')
+    return [...run.group.members.values()].map(({ raft, log }) =>
+      `${raft.toString()} ${log.batches.map(({ key }) => key).join()}`
+    ).join('\n')
   }
   t.equal(shape(), shape())
 })

@@ -6,7 +6,9 @@ import type { Group } from './kit.ts'
 const timeouts = 20
 
 /** For the model: looks at one of `every` so many states, half of them with all that was on its way lost. */
-export function samples (every: number): { readonly every: number, readonly check: (group: Group) => string | undefined } {
+export function samples (
+  every: number
+): { readonly every: number, readonly check: (group: Group) => string | undefined } {
   return {
     every,
     check: group => {
@@ -42,7 +44,13 @@ function rest (group: Group, patience: number): string | undefined {
     group.settle()
     problem = unrest(group)
   }
-  return problem === undefined ? undefined : `${problem}: ${[...group.members.values()].map(member => member.raft.toString() + (member.raft.quiescent ? ' asleep' : '')).join('; ')}`
+  return problem === undefined
+    ? undefined
+    : `${problem}: ${
+      [...group.members.values()].map(member => member.raft.toString() + (member.raft.quiescent ? ' asleep' : '')).join(
+        '; '
+      )
+    }`
 }
 
 function unrest (group: Group): string | undefined {
@@ -56,7 +64,9 @@ function unrest (group: Group): string | undefined {
     const { raft, log } = group.members.get(id)!
     if (raft.term !== leader.raft.term || raft.leader !== leader.self) return `${id} does not follow`
     // A leader that has not written in its term says nothing about what an older one left behind the end of its own log.
-    if (log.durableEnd < end || (log.endOffset !== end && leader.log.lastTerm === leader.raft.term)) return `${id} has another log`
+    if (log.durableEnd < end || (log.endOffset !== end && leader.log.lastTerm === leader.raft.term)) {
+      return `${id} has another log`
+    }
     if (raft.highWatermark !== end) return `${id} does not know what is committed`
     if (!raft.quiescent) return `${id} does not sleep`
   }

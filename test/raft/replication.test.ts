@@ -16,7 +16,11 @@ t.test('5.3: a leader appends, sends to all at once, and commits with a majority
   const leader = group.elect(1)
   leader.propose('a')
   t.equal(leader.log.durableEnd, 0)
-  t.same(leader.sent.map(({ kind, to }) => [kind, to]), [2, 3, 4, 5].map(to => ['append-entries', to]), 'while its own disk still writes')
+  t.same(
+    leader.sent.map(({ kind, to }) => [kind, to]),
+    [2, 3, 4, 5].map(to => ['append-entries', to]),
+    'while its own disk still writes'
+  )
   group.collect()
   for (const message of group.bag.splice(0)) group.deliver(message)
   t.equal(leader.raft.highWatermark, 0)
@@ -27,7 +31,7 @@ t.test('5.3: a leader appends, sends to all at once, and commits with a majority
   t.equal(leader.raft.highWatermark, 1)
 })
 
-t.test('5.3: the leader\'s own disk need not be among the majority', async t => {
+t.test("5.3: the leader's own disk need not be among the majority", async t => {
   const group = new Group([1, 2, 3])
   const leader = group.elect(1)
   leader.propose('a')
@@ -69,7 +73,9 @@ t.test('5.3: followers learn what is committed, and never more than is on their 
 })
 
 t.test('5.3: an append that does not fit is refused, with a hint where the logs part', async t => {
-  const cases: ReadonlyArray<[own: string, offset: number, previousTerm: number, hint: Partial<EntriesAppended> | undefined]> = [
+  const cases: ReadonlyArray<
+    [own: string, offset: number, previousTerm: number, hint: Partial<EntriesAppended> | undefined]
+  > = [
     ['1 1 2', 3, 2, undefined],
     ['1 1 2', 2, 1, undefined],
     ['1 1 2', 0, 0, undefined],
@@ -94,17 +100,23 @@ t.test('5.3: an append that does not fit is refused, with a hint where the logs 
       highWatermark: 0 as Offset,
       batches: []
     })
-    t.match(member.sent, [hint === undefined ? { rejected: false, endOffset: offset } : { rejected: true, offset, ...hint }], `"${own}" at ${offset} after term ${previousTerm}`)
+    t.match(member.sent, [
+      hint === undefined ? { rejected: false, endOffset: offset } : { rejected: true, offset, ...hint }
+    ], `"${own}" at ${offset} after term ${previousTerm}`)
   }
 })
 
 /** Offsets instead of the figure's indexes: its entry 1 is here at offset 0. */
 const figure7: ReadonlyArray<[name: string, follower: string]> = [
-  ['a', '1 1 1 4 4 5 5 6 6'], ['b', '1 1 1 4'], ['c', '1 1 1 4 4 5 5 6 6 6 6'], ['d', '1 1 1 4 4 5 5 6 6 6 7 7'],
-  ['e', '1 1 1 4 4 4 4'], ['f', '1 1 1 2 2 2 3 3 3 3 3']
+  ['a', '1 1 1 4 4 5 5 6 6'],
+  ['b', '1 1 1 4'],
+  ['c', '1 1 1 4 4 5 5 6 6 6 6'],
+  ['d', '1 1 1 4 4 5 5 6 6 6 7 7'],
+  ['e', '1 1 1 4 4 4 4'],
+  ['f', '1 1 1 2 2 2 3 3 3 3 3']
 ]
 
-t.test('figure 7: whatever a follower\'s log has become, it becomes the leader\'s', async t => {
+t.test("figure 7: whatever a follower's log has become, it becomes the leader's", async t => {
   for (const [name, log] of figure7) {
     const group = new Group([1, 2, 3], clockless)
     group.at(1).fill('1 1 1 4 4 5 5 6 6 6', { term: 7 })
@@ -119,8 +131,12 @@ t.test('figure 7: whatever a follower\'s log has become, it becomes the leader\'
     t.equal(group.at(1).raft.role, 'leader', name)
     t.equal(shapeOf(group.at(2)), shapeOf(group.at(1)), name)
     t.equal(group.at(2).raft.highWatermark, 11, name)
-    const refusals = messages.filter(message => message.from === 2 && message.kind === 'entries-appended' && message.rejected).length
-    t.ok(refusals <= 4, `${name}: ${refusals} refusals; a whole term is passed over at once, and some messages were on their way`)
+    const refusals =
+      messages.filter(message => message.from === 2 && message.kind === 'entries-appended' && message.rejected).length
+    t.ok(
+      refusals <= 4,
+      `${name}: ${refusals} refusals; a whole term is passed over at once, and some messages were on their way`
+    )
   }
 })
 
@@ -253,7 +269,9 @@ t.test('what is on its way to a follower is bounded by bytes, and one batch is a
   group.collect()
   for (let i = 0; i < 40; i++) group.at(1).propose(`${i}`)
   group.collect()
-  const bytes = group.bag.filter(message => message.to === 2 && carries(message)).flatMap(message => (message as AppendEntries).batches).reduce((sum, { length }) => sum + length, 0)
+  const bytes = group.bag.filter(message => message.to === 2 && carries(message)).flatMap(message =>
+    (message as AppendEntries).batches
+  ).reduce((sum, { length }) => sum + length, 0)
   t.equal(bytes, 1_000)
   group.settle()
   t.equal(group.at(1).raft.highWatermark, group.at(1).log.endOffset)
@@ -266,7 +284,13 @@ t.test('a message carries batches of one term only, about as many bytes as allow
   group.at(1).raft.campaign()
   const seen: string[] = []
   group.settle(message => {
-    if (carries(message)) seen.push(`${(message as AppendEntries).offset}-${(message as AppendEntries).endOffset}@${(message as AppendEntries).entryTerm}`)
+    if (carries(message)) {
+      seen.push(
+        `${(message as AppendEntries).offset}-${(message as AppendEntries).endOffset}@${
+          (message as AppendEntries).entryTerm
+        }`
+      )
+    }
     return true
   })
   t.same(seen, ['0-2@1', '2-3@1', '3-5@2', '5-6@3', '6-7@4'])
@@ -311,7 +335,7 @@ t.test('what was read for a follower is given up when retention was faster', asy
   t.equal(group.at(3).raft.highWatermark, 6)
 })
 
-t.test('7: a follower that is behind the log\'s start begins anew there, and goes on', async t => {
+t.test("7: a follower that is behind the log's start begins anew there, and goes on", async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   group.at(1).propose('a', 5)
@@ -373,7 +397,7 @@ t.test('7: the state of a log that begins anew is sent once, and again only to w
   t.equal(leader.raft.leading!.progress.get(member.self)!.state, 'replicate')
 })
 
-t.test('7: a log that begins anew while the leader\'s gives up more begins anew once more', async t => {
+t.test("7: a log that begins anew while the leader's gives up more begins anew once more", async t => {
   for (const lost of ['nothing', 'its answer'] as const) {
     const group = new Group([1, 2, 3], clockless)
     const leader = group.elect(1)
@@ -425,7 +449,7 @@ t.test('7: a log that begins anew under one leader is still good under the next'
   t.equal(group.at(3).raft.highWatermark, group.at(2).log.endOffset)
 })
 
-t.test('DESIGN 1.7: a fresh topic\'s first message has offset 0', async t => {
+t.test("DESIGN 1.7: a fresh topic's first message has offset 0", async t => {
   for (const ids of [[1], [1, 2, 3]]) {
     const group = new Group(ids)
     group.elect(1)
@@ -457,7 +481,7 @@ t.test('DESIGN 1.7: a single voter writes none, and commits what is durable, wha
   t.equal(group.at(1).raft.highWatermark, 3)
 })
 
-t.test('the high watermark is established by the first commit of the leader\'s own term', async t => {
+t.test("the high watermark is established by the first commit of the leader's own term", async t => {
   const group = new Group([1, 2, 3], clockless)
   for (const one of [1, 2, 3]) group.at(one).fill('1 1')
   group.at(1).raft.campaign()
@@ -516,7 +540,17 @@ t.test('a follower that lost what it had acknowledged gets it again; nothing is 
   group.run(6)
   t.same(textsOf(group.at(2)), ['a', 'b', 'c'])
   group.at(2).restart({ lost: 1 as Offset })
-  group.at(1).raft.step({ kind: 'entries-appended', from: 2 as MemberId, to: 1 as MemberId, term: 1 as Term, rejected: false, endOffset: 1 as Offset, offset: 1 as Offset, hintTerm: 0 as Term, amnesia: false })
+  group.at(1).raft.step({
+    kind: 'entries-appended',
+    from: 2 as MemberId,
+    to: 1 as MemberId,
+    term: 1 as Term,
+    rejected: false,
+    endOffset: 1 as Offset,
+    offset: 1 as Offset,
+    hintTerm: 0 as Term,
+    amnesia: false
+  })
   group.run(2, ({ kind }) => kind !== 'append-entries' && kind !== 'entries-appended')
   group.run(6)
   t.equal(group.at(1).raft.leading!.progress.get(2 as MemberId)!.match, 3)
@@ -527,7 +561,8 @@ t.test('how long a follower has been behind, a new one for how long since the te
   group.elect(1)
   group.at(1).propose('a')
   group.run(10)
-  const lag = (member: number, ticksMax: number, newTicksMax: number): boolean => group.leader!.raft.leading!.progress.get(member as MemberId)!.lags(ticksMax, newTicksMax)
+  const lag = (member: number, ticksMax: number, newTicksMax: number): boolean =>
+    group.leader!.raft.leading!.progress.get(member as MemberId)!.lags(ticksMax, newTicksMax)
   group.at(3).crash()
   for (let i = 0; i < 30; i++) {
     group.at(1).propose('b')

@@ -12,7 +12,11 @@ const clockless: GroupOptions = { timing: { checkQuorum: false, heartbeatTicks: 
 const clocked: GroupOptions = { timing: { checkQuorum: true, heartbeatTicks: 1, electionTicks: 3 } }
 
 /** A bound that a short way can reach. */
-export const smallBounds = [{ file: 'inflights.ts', find: 'const messagesMax = 256', replace: 'const messagesMax = 4' }] as const
+export const smallBounds = [{
+  file: 'inflights.ts',
+  find: 'const messagesMax = 256',
+  replace: 'const messagesMax = 4'
+}] as const
 
 function led (ids: readonly number[], options: GroupOptions): Group {
   const group = new Group(ids, options)
@@ -22,9 +26,17 @@ function led (ids: readonly number[], options: GroupOptions): Group {
 
 export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>> = {
   /** Everybody tries to lead; promises are forgotten if they were not on disk. */
-  elections: machine => ({ group: new Group([1, 2, 3], { ...clockless, machine }), budget: { campaign: 3, crash: 1, double: 1 }, bagMax: 4 }),
+  elections: machine => ({
+    group: new Group([1, 2, 3], { ...clockless, machine }),
+    budget: { campaign: 3, crash: 1, double: 1 },
+    bagMax: 4
+  }),
 
-  'elections by two': machine => ({ group: new Group([1, 2], { ...clockless, machine }), budget: { campaign: 4, crash: 2, double: 1 }, bagMax: 5 }),
+  'elections by two': machine => ({
+    group: new Group([1, 2], { ...clockless, machine }),
+    budget: { campaign: 4, crash: 2, double: 1 },
+    bagMax: 5
+  }),
 
   /** Two have asked everybody for their vote in the same term. */
   'two candidates': machine => {
@@ -46,9 +58,17 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
   },
 
   /** A leader writes, and another comes after it. */
-  'two writers': machine => ({ group: led([1, 2], { ...clockless, machine }), budget: { campaign: 2, propose: 2, crash: 1, tick: 1 }, bagMax: 4 }),
+  'two writers': machine => ({
+    group: led([1, 2], { ...clockless, machine }),
+    budget: { campaign: 2, propose: 2, crash: 1, tick: 1 },
+    bagMax: 4
+  }),
 
-  'three writers': machine => ({ group: led([1, 2, 3], { ...clockless, machine }), budget: { campaign: 1, propose: 2, crash: 1 }, bagMax: 5 }),
+  'three writers': machine => ({
+    group: led([1, 2, 3], { ...clockless, machine }),
+    budget: { campaign: 1, propose: 2, crash: 1 },
+    bagMax: 5
+  }),
 
   /** Figure 8 of the paper at (c): the second entry is of an older term than the one that may overwrite it. */
   'figure 8': machine => {
@@ -142,7 +162,11 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
   },
 
   /** Clocks, leases and check-quorum. */
-  clocks: machine => ({ group: new Group([1, 2, 3], { ...clocked, machine }), budget: { tick: 12, propose: 1, crash: 1 }, bagMax: 4 }),
+  clocks: machine => ({
+    group: new Group([1, 2, 3], { ...clocked, machine }),
+    budget: { tick: 12, propose: 1, crash: 1 },
+    bagMax: 4
+  }),
 
   transfer: machine => {
     const group = led([1, 2, 3], { ...clocked, machine })
@@ -153,7 +177,11 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
 
   /** From two voters to one and back to two others. */
   membership: machine => {
-    const group = new Group([1, 2, 3], { ...clockless, machine, configuration: { voters: [1, 2] as MemberId[], outgoing: [], learners: [] } })
+    const group = new Group([1, 2, 3], {
+      ...clockless,
+      machine,
+      configuration: { voters: [1, 2] as MemberId[], outgoing: [], learners: [] }
+    })
     group.elect(1)
     group.at(1).propose('a')
     group.settle()
@@ -165,7 +193,11 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
 
   /** One becomes two, at once after the first entry. */
   'a second voter': machine => {
-    const group = new Group([1, 2], { ...clockless, machine, configuration: { voters: [1] as MemberId[], outgoing: [], learners: [] } })
+    const group = new Group([1, 2], {
+      ...clockless,
+      machine,
+      configuration: { voters: [1] as MemberId[], outgoing: [], learners: [] }
+    })
     group.elect(1)
     group.at(1).raft.leading!.setTarget({ voters: [1, 2] as MemberId[], learners: [] })
     group.at(1).work()
@@ -175,10 +207,16 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
 
   /** One wrote that it leaves two, and crashed; the other went on with a third, which is gone by now, and needs that vote. */
   'a removed voter and a newer term': machine => {
-    const group = new Group([1, 2], { ...clockless, machine, configuration: { voters: [1] as MemberId[], outgoing: [1, 2, 3] as MemberId[], learners: [] } })
+    const group = new Group([1, 2], {
+      ...clockless,
+      machine,
+      configuration: { voters: [1] as MemberId[], outgoing: [1, 2, 3] as MemberId[], learners: [] }
+    })
     group.at(1).fill('1 2')
     group.at(2).fill('1')
-    group.at(2).log.append(makeBatch(1, 2, 1, 'configuration', '', 100, { voters: [1] as MemberId[], outgoing: [], learners: [] }))
+    group.at(2).log.append(
+      makeBatch(1, 2, 1, 'configuration', '', 100, { voters: [1] as MemberId[], outgoing: [], learners: [] })
+    )
     group.at(2).synced()
     group.at(2).fill('', { term: 2 })
     return { group, budget: { campaign: 2, crash: 1 }, bagMax: 4, changing: true }
@@ -243,15 +281,25 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
 /** Lets both of them pass the question whether they could win, and stand for election in one term. */
 function candidates (group: Group, ...ids: readonly number[]): void {
   for (const id of ids) group.at(id).raft.campaign()
-  group.settle(({ kind, to, from }) => (kind === 'pre-vote' && !ids.includes(to)) || (kind === 'pre-voted' && !ids.includes(from)))
+  group.settle(({ kind, to, from }) =>
+    (kind === 'pre-vote' && !ids.includes(to)) || (kind === 'pre-voted' && !ids.includes(from))
+  )
   for (const id of ids) group.at(id).raft.tick() // asks once more
   group.collect()
-  assert(group.bag.some(({ kind, from }) => kind === 'vote' && from === ids[0]) && group.bag.some(({ kind, from }) => kind === 'vote' && from === ids[1]), 'both stand for election')
+  assert(
+    group.bag.some(({ kind, from }) => kind === 'vote' && from === ids[0]) &&
+      group.bag.some(({ kind, from }) => kind === 'vote' && from === ids[1]),
+    'both stand for election'
+  )
 }
 
 /** Three voters and two learners that hold everything; 1 leads. */
 function fiveOfWhich (machine: Machine): Group {
-  const group = new Group([1, 2, 3, 4, 5], { ...clockless, machine, configuration: { voters: [1, 2, 3] as MemberId[], outgoing: [], learners: [4, 5] as MemberId[] } })
+  const group = new Group([1, 2, 3, 4, 5], {
+    ...clockless,
+    machine,
+    configuration: { voters: [1, 2, 3] as MemberId[], outgoing: [], learners: [4, 5] as MemberId[] }
+  })
   group.elect(1)
   group.at(1).propose('a')
   group.settle()

@@ -17,7 +17,10 @@ export function cloneMember (member: Member): Member {
   copy.log = member.log.clone()
   copy.loads = [...member.loads]
   copy.sent = [...member.sent]
-  copy.raft = cloneMachine(member.raft, new Map<unknown, unknown>([[member, copy], [member.log, copy.log]])) as Member['raft']
+  copy.raft = cloneMachine(
+    member.raft,
+    new Map<unknown, unknown>([[member, copy], [member.log, copy.log]])
+  ) as Member['raft']
   return copy
 }
 
@@ -33,11 +36,13 @@ function cloneMachine (value: unknown, copies: Map<unknown, unknown>): unknown {
   if (prototype === Object.prototype) return value
   // A class that keeps closures over itself makes them anew.
   const closes = Object.values(value).some(field => typeof field === 'function')
-  const Class = prototype.constructor as new (raft: unknown) => Fields
+  const Class = prototype.constructor as new(raft: unknown) => Fields
   const copy = closes ? new Class(cloneMachine((value as Fields)._raft, copies)) : Object.create(prototype) as Fields
   copies.set(value, copy)
   for (const [key, field] of Object.entries(value)) {
-    if (typeof field !== 'function') copy[key] = constant.has(key) && !copies.has(field) ? field : cloneMachine(field, copies)
+    if (typeof field !== 'function') {
+      copy[key] = constant.has(key) && !copies.has(field) ? field : cloneMachine(field, copies)
+    }
   }
   return copy
 }
@@ -46,9 +51,17 @@ function cloneMachine (value: unknown, copies: Map<unknown, unknown>): unknown {
 export function stateOf (member: Member): string {
   const { log, raft, saved, saving, truncating, resetting, loads, base, crashed } = member
   const parts = [
-    `${member.self}`, `${crashed}`, `${saved.term}/${saved.vote}`, saving === undefined ? '' : `${saving.term}/${saving.vote}`, `${truncating ?? ''}`,
-    resetting === undefined ? '' : `${resetting.offset}@${resetting.previousTerm} ${JSON.stringify(resetting.entries)}`, JSON.stringify(loads), JSON.stringify(base),
-    `${log.startOffset},${log.endOffset},${log.durableEnd},${log.writable},${log.full},${log.memoryStart}`, JSON.stringify(log.epochs), log.batches.map(batch => batch.key).join('|')
+    `${member.self}`,
+    `${crashed}`,
+    `${saved.term}/${saved.vote}`,
+    saving === undefined ? '' : `${saving.term}/${saving.vote}`,
+    `${truncating ?? ''}`,
+    resetting === undefined ? '' : `${resetting.offset}@${resetting.previousTerm} ${JSON.stringify(resetting.entries)}`,
+    JSON.stringify(loads),
+    JSON.stringify(base),
+    `${log.startOffset},${log.endOffset},${log.durableEnd},${log.writable},${log.full},${log.memoryStart}`,
+    JSON.stringify(log.epochs),
+    log.batches.map(batch => batch.key).join('|')
   ]
   write(raft, parts, new Set<unknown>([raft]))
   return parts.join(' ')
@@ -60,8 +73,9 @@ function write (value: object, parts: string[], seen: Set<unknown>): void {
     if (constant.has(key) || typeof field === 'function' || key === '_raft' || key === 'version') continue
     if (typeof field !== 'object' || field === null) parts.push(`${field}`)
     else if (seen.has(field)) parts.push('^')
-    else if (Array.isArray(field)) parts.push(`[${field.map(one => key === '_held' ? keyOf(one as RaftMessage) : JSON.stringify(one)).join()}]`)
-    else if (field instanceof Set) parts.push(`{${[...field].sort().join()}}`)
+    else if (Array.isArray(field)) {
+      parts.push(`[${field.map(one => key === '_held' ? keyOf(one as RaftMessage) : JSON.stringify(one)).join()}]`)
+    } else if (field instanceof Set) parts.push(`{${[...field].sort().join()}}`)
     else if (field instanceof Map) {
       for (const [name, one] of field) {
         parts.push(`${name}:`)

@@ -32,23 +32,40 @@ export function tell (message: RaftMessage): string {
 
 function about (message: RaftMessage): string {
   switch (message.kind) {
-    case 'pre-vote': return `for TERM, log ends at ${message.endOffset}@${message.lastTerm}`
-    case 'pre-voted': return `TERM ${message.granted ? 'yes' : 'no'}`
-    case 'vote': return `TERM, log ends at ${message.endOffset}@${message.lastTerm}${message.transfer ? ', transfer' : ''}`
-    case 'voted': return `TERM ${message.granted ? 'yes' : 'no'}`
+    case 'pre-vote':
+      return `for TERM, log ends at ${message.endOffset}@${message.lastTerm}`
+    case 'pre-voted':
+      return `TERM ${message.granted ? 'yes' : 'no'}`
+    case 'vote':
+      return `TERM, log ends at ${message.endOffset}@${message.lastTerm}${message.transfer ? ', transfer' : ''}`
+    case 'voted':
+      return `TERM ${message.granted ? 'yes' : 'no'}`
     case 'append-entries': {
       const batches = message.batches.map(bytes => batchOf(bytes).key).join(' | ')
-      return `TERM at ${message.offset} after term ${message.previousTerm}: ${batches === '' ? 'nothing' : batches}, high watermark ${message.highWatermark}`
+      return `TERM at ${message.offset} after term ${message.previousTerm}: ${
+        batches === '' ? 'nothing' : batches
+      }, high watermark ${message.highWatermark}`
     }
     case 'entries-appended':
       return message.rejected
-        ? `TERM refused at ${message.offset}: ${message.hintTerm === 0 ? `nothing as old, starts at ${message.endOffset}` : `term ${message.hintTerm} ends at ${message.endOffset}`}`
+        ? `TERM refused at ${message.offset}: ${
+          message.hintTerm === 0
+            ? `nothing as old, starts at ${message.endOffset}`
+            : `term ${message.hintTerm} ends at ${message.endOffset}`
+        }`
         : `TERM durable to ${message.endOffset}, agrees to ${message.offset}${message.amnesia ? ', has forgotten' : ''}`
     case 'heartbeat':
-      return `TERM high watermark ${message.highWatermark}, sent to ${message.sentEnd}${message.readRound > 0 ? `, read ${message.readRound}` : ''}${message.quiesce ? ', sleep' : ''}`
-    case 'heartbeat-answered': return `TERM sent to ${message.sentEnd}, agrees to ${message.endOffset}${message.readRound > 0 ? `, read ${message.readRound}` : ''}`
-    case 'reset-log': return `TERM begin at ${message.offset} after term ${message.previousTerm}, high watermark ${message.highWatermark}`
-    case 'timeout-now': return 'TERM'
+      return `TERM high watermark ${message.highWatermark}, sent to ${message.sentEnd}${
+        message.readRound > 0 ? `, read ${message.readRound}` : ''
+      }${message.quiesce ? ', sleep' : ''}`
+    case 'heartbeat-answered':
+      return `TERM sent to ${message.sentEnd}, agrees to ${message.endOffset}${
+        message.readRound > 0 ? `, read ${message.readRound}` : ''
+      }`
+    case 'reset-log':
+      return `TERM begin at ${message.offset} after term ${message.previousTerm}, high watermark ${message.highWatermark}`
+    case 'timeout-now':
+      return 'TERM'
   }
 }
 
@@ -56,7 +73,9 @@ function about (message: RaftMessage): string {
 class ToldMember extends Member {
   lines: Lines = []
 
-  #tell (line: string): void { this.lines.push(`${this.self} ${line}`) }
+  #tell (line: string): void {
+    this.lines.push(`${this.self} ${line}`)
+  }
 
   override send (message: RaftMessage): void {
     super.send(message)
@@ -74,7 +93,9 @@ class ToldMember extends Member {
   }
 
   override control (kind: 'leader-change' | 'configuration', configuration?: Configuration): Offset {
-    this.#tell(`writes ${kind}${configuration === undefined ? '' : ` ${describe(configuration)}`} at ${this.log.endOffset}`)
+    this.#tell(
+      `writes ${kind}${configuration === undefined ? '' : ` ${describe(configuration)}`} at ${this.log.endOffset}`
+    )
     return super.control(kind, configuration)
   }
 
@@ -104,13 +125,16 @@ class ToldGroup extends Group {
 
 type Values = ReadonlyMap<string, string>
 
-const numbers = (text: string | undefined): number[] => text === undefined || text === '' ? [] : text.split(',').map(Number)
+const numbers = (text: string | undefined): number[] =>
+  text === undefined || text === '' ? [] : text.split(',').map(Number)
 const members = (text: string | undefined): MemberId[] => numbers(text) as MemberId[]
 
 function summary ({ raft, crashed }: Member): string {
   if (crashed) return 'crashed'
   const { configurations } = raft
-  return `${raft.role}, term ${raft.term}, leader ${raft.leader === 0 ? 'unknown' : raft.leader}, high watermark ${raft.highWatermark}${raft.quiescent ? ', asleep' : ''}, ${describe(configurations.current)}`
+  return `${raft.role}, term ${raft.term}, leader ${
+    raft.leader === 0 ? 'unknown' : raft.leader
+  }, high watermark ${raft.highWatermark}${raft.quiescent ? ', asleep' : ''}, ${describe(configurations.current)}`
 }
 
 export class Transcript {
@@ -153,8 +177,16 @@ export class Transcript {
     const number = (name: string): number | undefined => values.has(name) ? Number(values.get(name)) : undefined
     const options: GroupOptions = {
       configuration: { voters, outgoing: members(values.get('outgoing')), learners: members(values.get('learners')) },
-      timing: { checkQuorum: !plain.includes('no-check-quorum'), heartbeatTicks: number('heartbeat') ?? 2, electionTicks: number('election') ?? 10 },
-      limits: { inflightBytesMax: number('inflight') ?? 10_000, inflightMessagesMax: 256, messageBytesMax: number('message') ?? 1_000 },
+      timing: {
+        checkQuorum: !plain.includes('no-check-quorum'),
+        heartbeatTicks: number('heartbeat') ?? 2,
+        electionTicks: number('election') ?? 10
+      },
+      limits: {
+        inflightBytesMax: number('inflight') ?? 10_000,
+        inflightMessagesMax: 256,
+        messageBytesMax: number('message') ?? 1_000
+      },
       ...(this.#machine === undefined ? {} : { machine: this.#machine })
     }
     this.#group = new ToldGroup(ids, options)
@@ -185,8 +217,12 @@ export class Transcript {
       case 'loud':
         this.#loud = verb === 'loud'
         return []
-      case 'log': member!.fill(words.slice(2).join(' '), values.has('term') ? { term: Number(values.get('term')) } : {}); return
-      case 'campaign': member!.raft.campaign(); return
+      case 'log':
+        member!.fill(words.slice(2).join(' '), values.has('term') ? { term: Number(values.get('term')) } : {})
+        return
+      case 'campaign':
+        member!.raft.campaign()
+        return
       case 'tick':
         for (let i = 0; i < Number(second ?? 1); i++) group.tick(...numbers(first))
         return
@@ -197,34 +233,71 @@ export class Transcript {
       }
       case 'deliver':
       case 'lose':
-      case 'double': return this.#move(verb, words.slice(1))
-      case 'disk': this.#disk(member!, second); return
-      case 'settle': group.settle(this.#arrives(words)); return
-      case 'run': group.run(Number(first), this.#arrives(words)); return
-      case 'fail-disk': member!.failDisk(); return
-      case 'ready': member!.ready(); return
-      case 'crash': member!.crash(); return
+      case 'double':
+        return this.#move(verb, words.slice(1))
+      case 'disk':
+        this.#disk(member!, second)
+        return
+      case 'settle':
+        group.settle(this.#arrives(words))
+        return
+      case 'run':
+        group.run(Number(first), this.#arrives(words))
+        return
+      case 'fail-disk':
+        member!.failDisk()
+        return
+      case 'ready':
+        member!.ready()
+        return
+      case 'crash':
+        member!.crash()
+        return
       case 'restart': {
         const lost = values.get('lost')
-        member!.restart({ amnesia: values.get('amnesia') as 'maybe' | 'surely', lost: (lost === undefined ? member!.log.durableEnd : Number(lost)) as Offset })
+        member!.restart({
+          amnesia: values.get('amnesia') as 'maybe' | 'surely',
+          lost: (lost === undefined ? member!.log.durableEnd : Number(lost)) as Offset
+        })
         return
       }
-      case 'transfer': group.lines.push(`begun: ${member!.raft.leading!.transfer(Number(third) as MemberId)}`); return
-      case 'target': member!.raft.leading!.setTarget({ voters: members(values.get('voters')), learners: members(values.get('learners')) }); return
+      case 'transfer':
+        group.lines.push(`begun: ${member!.raft.leading!.transfer(Number(third) as MemberId)}`)
+        return
+      case 'target':
+        member!.raft.leading!.setTarget({
+          voters: members(values.get('voters')),
+          learners: members(values.get('learners'))
+        })
+        return
       case 'read': {
         const read = member!.raft.leading?.readIndex()
         group.lines.push(read === undefined ? 'no read yet' : `read ${read.round} of what is below ${read.offset}`)
         return
       }
-      case 'confirmed': return [`confirmed: ${member!.raft.leading!.confirmedRound}`]
-      case 'link': member!.raft.peerStatus(Number(third) as MemberId, second === 'up'); return
-      case 'retain': member!.retainFrom(Number(third) as Offset); return
-      case 'on-disk-only': member!.log.memoryStart = Number(third) as Offset; return
-      case 'state': return this.#state(member === undefined ? [...group.members.values()] : [member])
-      case 'progress': return [...member!.raft.leading!.progress.values()].map(one =>
-        `${one.member}: ${one.state}, holds to ${one.match}, next ${one.next}${one.inflights.count > 0 ? `, in flight ${one.inflights.count}${one.inflights.full ? ' (full)' : ''}` : ''}${one.down ? ', gone' : ''}`)
-      case 'bag': return group.bag.map(tell)
-      default: assert(false, 'a known command')
+      case 'confirmed':
+        return [`confirmed: ${member!.raft.leading!.confirmedRound}`]
+      case 'link':
+        member!.raft.peerStatus(Number(third) as MemberId, second === 'up')
+        return
+      case 'retain':
+        member!.retainFrom(Number(third) as Offset)
+        return
+      case 'on-disk-only':
+        member!.log.memoryStart = Number(third) as Offset
+        return
+      case 'state':
+        return this.#state(member === undefined ? [...group.members.values()] : [member])
+      case 'progress':
+        return [...member!.raft.leading!.progress.values()].map(one =>
+          `${one.member}: ${one.state}, holds to ${one.match}, next ${one.next}${
+            one.inflights.count > 0 ? `, in flight ${one.inflights.count}${one.inflights.full ? ' (full)' : ''}` : ''
+          }${one.down ? ', gone' : ''}`
+        )
+      case 'bag':
+        return group.bag.map(tell)
+      default:
+        assert(false, 'a known command')
     }
   }
 
@@ -232,7 +305,9 @@ export class Transcript {
     return which.map(member => {
       const { log } = member
       const batches = log.batches.map(batch => batch.key).join(' | ')
-      return `${member.self} is ${summary(member)}; log ${log.startOffset}-${log.endOffset}, durable to ${log.durableEnd}: ${batches === '' ? 'empty' : batches}`
+      return `${member.self} is ${
+        summary(member)
+      }; log ${log.startOffset}-${log.endOffset}, durable to ${log.durableEnd}: ${batches === '' ? 'empty' : batches}`
     })
   }
 
@@ -244,13 +319,26 @@ export class Transcript {
 
   #disk (member: Member, what: string | undefined): void {
     switch (what) {
-      case undefined: member.work(); break
-      case 'persist': member.persisted(); break
-      case 'sync': member.synced(); break
-      case 'cut': member.wasCut(); break
-      case 'reset': member.wasReset(); break
-      case 'load': member.loaded(); break
-      default: assert(false, 'a known work of the disk')
+      case undefined:
+        member.work()
+        break
+      case 'persist':
+        member.persisted()
+        break
+      case 'sync':
+        member.synced()
+        break
+      case 'cut':
+        member.wasCut()
+        break
+      case 'reset':
+        member.wasReset()
+        break
+      case 'load':
+        member.loaded()
+        break
+      default:
+        assert(false, 'a known work of the disk')
     }
   }
 
@@ -259,7 +347,9 @@ export class Transcript {
     const way = words.find(word => word.includes('->'))?.split('->')
     const kind = words.find(word => /^[a-z]/.test(word) && word !== 'first')
     const matches = (message: RaftMessage): boolean =>
-      (way === undefined || ((way[0] === '' || Number(way[0]) === message.from) && (way[1] === '' || Number(way[1]) === message.to))) && (kind === undefined || kind === message.kind)
+      (way === undefined ||
+        ((way[0] === '' || Number(way[0]) === message.from) && (way[1] === '' || Number(way[1]) === message.to))) &&
+      (kind === undefined || kind === message.kind)
     let chosen = group.bag.filter(matches)
     if (words.includes('first')) chosen = chosen.slice(0, 1)
     for (const message of chosen) {

@@ -4,7 +4,14 @@ import { peersCodecs } from '../../src/replica/link-codec.ts'
 import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
 import { seededChance } from '../../src/base/prng.ts'
 import type { AppendEntries, RaftMessage } from '../../src/raft/messages.ts'
-import { groupKeyBytes, raftMessageBytes, readGroupKey, readRaftMessage, writeGroupKey, writeRaftMessage } from '../../src/raft/wire.ts'
+import {
+  groupKeyBytes,
+  raftMessageBytes,
+  readGroupKey,
+  readRaftMessage,
+  writeGroupKey,
+  writeRaftMessage
+} from '../../src/raft/wire.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
 import { memoryOf } from '../../src/runtime/ring.ts'
 import { groupKeys, oneOfEachKind, raftMessages } from './messages.ts'
@@ -21,12 +28,18 @@ function written (message: RaftMessage, before = 0): { bytes: Uint8Array, view: 
 }
 
 t.test('every message is read as it was written, in exactly the bytes that were announced', async t => {
-  fc.assert(fc.property(raftMessages, fc.nat({ max: 9 }), (message, before) => {
-    const { bytes, view, end } = written(message, before)
-    t.equal(end, before + raftMessageBytes(message))
-    t.ok(bytes.subarray(0, before).every(byte => byte === 0xee) && bytes.subarray(end).every(byte => byte === 0xee), 'nothing else is touched')
-    t.same(readRaftMessage(bytes, view, before, end), message)
-  }), { numRuns: 3000 })
+  fc.assert(
+    fc.property(raftMessages, fc.nat({ max: 9 }), (message, before) => {
+      const { bytes, view, end } = written(message, before)
+      t.equal(end, before + raftMessageBytes(message))
+      t.ok(
+        bytes.subarray(0, before).every(byte => byte === 0xee) && bytes.subarray(end).every(byte => byte === 0xee),
+        'nothing else is touched'
+      )
+      t.same(readRaftMessage(bytes, view, before, end), message)
+    }),
+    { numRuns: 3000 }
+  )
 })
 
 t.test('what is not whole, or has something behind it, is no message', async t => {
@@ -64,7 +77,9 @@ t.test('what is out of range is no message', async t => {
     refused(view => view.setInt32(8, -1, true), message)
     refused(view => view.setInt32(12, -1, true), message)
     if (raftMessageBytes(message) === 16) continue
-    for (const value of [-1, 0.5, 2 ** 53, NaN, Infinity, -Infinity]) refused(view => view.setFloat64(16, value, true), message)
+    for (const value of [-1, 0.5, 2 ** 53, NaN, Infinity, -Infinity]) {
+      refused(view => view.setFloat64(16, value, true), message)
+    }
   }
   const message = oneOfEachKind().find(({ kind }) => kind === 'append-entries') as AppendEntries
   refused(view => view.setUint32(48, 0xffffffff, true), message)
@@ -90,18 +105,38 @@ t.test('the keys of groups', async t => {
     t.equal(readGroupKey(bytes, view, before), key)
   }))
   const { bytes, view } = memoryOf(new ArrayBuffer(groupKeyBytes))
-  for (const wrong of ['', 'x', `${'0'.repeat(32)}`, `${'0'.repeat(32)}-`, `${'0'.repeat(32)}--1`, `${'g'.repeat(32)}-1`, `${'0'.repeat(32)}-01`, `${'0'.repeat(33)}-1`]) {
+  for (const wrong of [
+    '',
+    'x',
+    `${'0'.repeat(32)}`,
+    `${'0'.repeat(32)}-`,
+    `${'0'.repeat(32)}--1`,
+    `${'g'.repeat(32)}-1`,
+    `${'0'.repeat(32)}-01`,
+    `${'0'.repeat(33)}-1`
+  ]) {
     t.throws(() => writeGroupKey(wrong as RaftGroupKey, bytes, view, 0), /32 hex digits/)
   }
 })
 
 t.test('rings carry what links and groups say to each other', async t => {
   const codecs = new Codecs(peersCodecs)
-  fc.assert(fc.property(groupKeys, raftMessages, (group, message) => {
-    for (const told of [{ kind: 'raft-in', message }, { kind: 'raft-out', group, message }]) {
-      const encoded = codecs.encode(told)
-      t.same(codecs.decode(codecs.codeOf(told.kind), memoryOf(encoded.buffer, encoded.byteOffset, encoded.byteLength), 0, encoded.byteLength), told)
-    }
-  }), { numRuns: 300 })
+  fc.assert(
+    fc.property(groupKeys, raftMessages, (group, message) => {
+      for (const told of [{ kind: 'raft-in', message }, { kind: 'raft-out', group, message }]) {
+        const encoded = codecs.encode(told)
+        t.same(
+          codecs.decode(
+            codecs.codeOf(told.kind),
+            memoryOf(encoded.buffer, encoded.byteOffset, encoded.byteLength),
+            0,
+            encoded.byteLength
+          ),
+          told
+        )
+      }
+    }),
+    { numRuns: 300 }
+  )
   t.same([codecs.codeOf('raft-in'), codecs.codeOf('raft-out')], [10, 11])
 })

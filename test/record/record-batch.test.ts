@@ -1,8 +1,29 @@
 import t from 'tap'
 import fc from '../properties.ts'
 import {
-  attributesOf, BatchFault, batchBytesOf, baseOffsetOf, baseSequenceOf, baseTimestampOf, batchHeaderBytes, codecOf, crcOf, isControl, isLogAppendTime, isTransactional,
-  lastOffsetDeltaOf, leaderEpochOf, magicOf, maxTimestampOf, nextOffsetOf, producerEpochOf, producerIdOf, recordCountOf, stamp, validateBatch, validateStoredBatch
+  attributesOf,
+  BatchFault,
+  batchBytesOf,
+  baseOffsetOf,
+  baseSequenceOf,
+  baseTimestampOf,
+  batchHeaderBytes,
+  codecOf,
+  crcOf,
+  isControl,
+  isLogAppendTime,
+  isTransactional,
+  lastOffsetDeltaOf,
+  leaderEpochOf,
+  magicOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  producerEpochOf,
+  producerIdOf,
+  recordCountOf,
+  stamp,
+  validateBatch,
+  validateStoredBatch
 } from '../../src/record/record-batch.ts'
 import { buildBatch, encodeRecords, frameBatch, readRecords, RecordError } from '../../src/record/records.ts'
 import { crc32c } from '../../src/base/encoding/crc32c.ts'
@@ -40,15 +61,25 @@ t.test('header accessors read what the builder wrote, at any position', async t 
   t.equal(recordCountOf(bytes, 7), 2)
   t.equal(nextOffsetOf(bytes, 7), 2 ** 40 + 9)
   t.equal(crcOf(batch, 0), crc32c(batch.subarray(21)))
-  t.same([codecOf(bytes, 7), isControl(bytes, 7), isTransactional(bytes, 7), isLogAppendTime(bytes, 7)], [0, false, true, false])
+  t.same(
+    [codecOf(bytes, 7), isControl(bytes, 7), isTransactional(bytes, 7), isLogAppendTime(bytes, 7)],
+    [0, false, true, false]
+  )
 })
 
 t.test('stamp changes offset and term only, and the batch stays sound', async () => {
-  fc.assert(fc.property(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 10 }), fc.integer({ min: 0, max: 2 ** 31 - 1 }), (offset, term) => {
-    const batch = buildBatch({ records: [{ value: 'x' }] })
-    stamp(batch, 0, offset, term)
-    return baseOffsetOf(batch, 0) === offset && leaderEpochOf(batch, 0) === term && validateBatch(batch, 0, batch.length) === BatchFault.none
-  }))
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 10 }),
+      fc.integer({ min: 0, max: 2 ** 31 - 1 }),
+      (offset, term) => {
+        const batch = buildBatch({ records: [{ value: 'x' }] })
+        stamp(batch, 0, offset, term)
+        return baseOffsetOf(batch, 0) === offset && leaderEpochOf(batch, 0) === term &&
+          validateBatch(batch, 0, batch.length) === BatchFault.none
+      }
+    )
+  )
 })
 
 t.test('each fault is told apart', async t => {
@@ -116,16 +147,33 @@ t.test('unsafe int64s read as NaN', async t => {
 t.test('records come back as they went in', async t => {
   const bytes = fc.option(fc.uint8Array({ maxLength: 40 }))
   const record = fc.record({
-    key: bytes, value: bytes, timestampDelta: fc.integer({ min: -1000, max: 2 ** 40 }), headers: fc.array(fc.record({ key: fc.string(), value: bytes }), { maxLength: 3 })
+    key: bytes,
+    value: bytes,
+    timestampDelta: fc.integer({ min: -1000, max: 2 ** 40 }),
+    headers: fc.array(fc.record({ key: fc.string(), value: bytes }), { maxLength: 3 })
   })
-  fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 8 }), records => {
-    const back = [...readRecords(encodeRecords(records), records.length)]
-    t.same(back, records.map((one, offsetDelta) => ({ offsetDelta, timestampDelta: one.timestampDelta, key: one.key, value: one.value, headers: one.headers })))
-  }), { numRuns: 60 })
+  fc.assert(
+    fc.property(fc.array(record, { minLength: 1, maxLength: 8 }), records => {
+      const back = [...readRecords(encodeRecords(records), records.length)]
+      t.same(
+        back,
+        records.map((one, offsetDelta) => ({
+          offsetDelta,
+          timestampDelta: one.timestampDelta,
+          key: one.key,
+          value: one.value,
+          headers: one.headers
+        }))
+      )
+    }),
+    { numRuns: 60 }
+  )
 })
 
 t.test('records cut anywhere, or counted wrongly, are refused', async t => {
   const payload = encodeRecords([{ key: 'k', value: 'value', headers: [{ key: 'h', value: 'v' }] }, { value: 'w' }])
-  for (let end = 0; end < payload.length; end++) t.throws(() => [...readRecords(payload.subarray(0, end), 2)], RecordError)
+  for (let end = 0; end < payload.length; end++) {
+    t.throws(() => [...readRecords(payload.subarray(0, end), 2)], RecordError)
+  }
   t.throws(() => [...readRecords(payload, 3)], RecordError)
 })

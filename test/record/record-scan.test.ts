@@ -13,20 +13,31 @@ const record: fc.Arbitrary<RecordInput> = fc.record({
 
 t.test('records that a reader can read are sound, and their times are known', async () => {
   const scan = new RecordScan()
-  fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 70 }), fc.constantFrom(-1, 0, 2 ** 40), fc.nat(5), (records, base, before) => {
-    const encoded = encodeRecords(records)
-    const payload = new Uint8Array(before + encoded.length)
-    payload.set(encoded, before)
-    const times = records.map(({ timestampDelta }) => base + timestampDelta!)
-    const timed = times.filter(time => time >= 0)
-    return scan.read(payload, before, records.length, base) && scan.youngest === Math.max(-1, ...timed) && scan.oldest === Math.min(Infinity, ...timed) &&
-      scan.hasUntimed === (timed.length < times.length)
-  }))
+  fc.assert(
+    fc.property(
+      fc.array(record, { minLength: 1, maxLength: 70 }),
+      fc.constantFrom(-1, 0, 2 ** 40),
+      fc.nat(5),
+      (records, base, before) => {
+        const encoded = encodeRecords(records)
+        const payload = new Uint8Array(before + encoded.length)
+        payload.set(encoded, before)
+        const times = records.map(({ timestampDelta }) => base + timestampDelta!)
+        const timed = times.filter(time => time >= 0)
+        return scan.read(payload, before, records.length, base) && scan.youngest === Math.max(-1, ...timed) &&
+          scan.oldest === Math.min(Infinity, ...timed) &&
+          scan.hasUntimed === (timed.length < times.length)
+      }
+    )
+  )
 })
 
 t.test('what is cut, counted wrongly or changed at its first record is no more taken than a reader could read it', async t => {
   const scan = new RecordScan()
-  const payload = encodeRecords([{ key: 'k', value: 'value', headers: [{ key: 'h', value: 'x' }] }, { value: 'second' }])
+  const payload = encodeRecords([
+    { key: 'k', value: 'value', headers: [{ key: 'h', value: 'x' }] },
+    { value: 'second' }
+  ])
   for (let end = 0; end < payload.length; end++) t.notOk(scan.read(payload.subarray(0, end), 0, 2, 0), `cut at ${end}`)
   for (const count of [1, 3]) t.notOk(scan.read(payload, 0, count, 0), `counted as ${count}`)
   const canRead = (changed: Uint8Array): boolean => {
@@ -52,8 +63,16 @@ t.test('what is cut, counted wrongly or changed at its first record is no more t
 
 t.test('bytes by chance are no records, and end the walk', async () => {
   const scan = new RecordScan()
-  fc.assert(fc.property(fc.uint8Array({ minLength: 40, maxLength: 500 }), fc.integer({ min: 1, max: 2 ** 31 - 1 }), (payload, count) => {
-    if (!scan.read(payload, 0, count, 0)) return true
-    return [...readRecords(payload, count)].length === count
-  }))
+  fc.assert(
+    fc.property(
+      fc.uint8Array({ minLength: 40, maxLength: 500 }),
+      fc.integer({ min: 1, max: 2 ** 31 - 1 }),
+      (payload, count) => {
+        if (!scan.read(payload, 0, count, 0)) {
+          return true
+        }
+        return [...readRecords(payload, count)].length === count
+      }
+    )
+  )
 })

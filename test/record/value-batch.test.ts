@@ -3,7 +3,14 @@ import t from 'tap'
 import { buildBatch } from '../../src/record/records.ts'
 import { ValueBatch } from '../../src/record/value-batch.ts'
 
-const lengths = [[0], [1, 2, 3], [57, 58, 59, 60, 61, 62, 63, 64, 65], [8184, 8185, 8186, 8187, 8188, 8189, 8190], [3, 300_000, 1 << 20], Array.from({ length: 70 }, (_, i) => i)]
+const lengths = [
+  [0],
+  [1, 2, 3],
+  [57, 58, 59, 60, 61, 62, 63, 64, 65],
+  [8184, 8185, 8186, 8187, 8188, 8189, 8190],
+  [3, 300_000, 1 << 20],
+  Array.from({ length: 70 }, (_, i) => i)
+]
 
 t.test('each batch is what its values alone come to', t => {
   const batch = new ValueBatch()

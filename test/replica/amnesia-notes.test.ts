@@ -7,7 +7,9 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 t.test('surely goes before maybe, and both are over once the log is whole', async t => {
   const disk = new FaultyDisk()
-  const logs = new ReactorLogs({ dataDir: '/d', disk, turn: () => 0, writeCacheBytes: 1 << 20 } as unknown as ReactorLogsOptions)
+  const logs = new ReactorLogs(
+    { dataDir: '/d', disk, turn: () => 0, writeCacheBytes: 1 << 20 } as unknown as ReactorLogsOptions
+  )
   const notes = logs.notes('a', 0)
   t.equal(await notes.read(), undefined)
   await notes.write('maybe')

@@ -8,16 +8,21 @@ const out = {} as Outbox
 
 class Log {
   readonly decided: Decided[] = []
-  decide (_: readonly string[], decided: Decided): void { this.decided.push(decided) }
+  decide (_: readonly string[], decided: Decided): void {
+    this.decided.push(decided)
+  }
   read (): void {}
-  commit (): void { this.decided.shift()!(true, out) }
+  commit (): void {
+    this.decided.shift()!(true, out)
+  }
 }
 
 t.test('a key goes on when its step is committed, until one of those who wait makes it busy again', t => {
   const log = new Log()
   const busy = new BusyKeys<string, number>(log, 10)
   const told: unknown[] = []
-  const decide = (key: string, now: number): void => busy.decide(key, ['entry'], committed => told.push([key, committed]), out, now)
+  const decide = (key: string, now: number): void =>
+    busy.decide(key, ['entry'], committed => told.push([key, committed]), out, now)
   decide('a', 5)
   decide('b', 6)
   for (const request of [1, 2, 3]) busy.wait('a', request)
@@ -36,7 +41,10 @@ t.test('a key goes on when its step is committed, until one of those who wait ma
   t.same([...busy.waiting()], [2, 3, 4])
   log.commit()
   log.commit()
-  t.same([busy.next(), busy.take('b'), busy.next()], [{ key: 'b', busySince: 6 }, undefined, { key: 'a', busySince: 9 }])
+  t.same(
+    [busy.next(), busy.take('b'), busy.next()],
+    [{ key: 'b', busySince: 6 }, undefined, { key: 'a', busySince: 9 }]
+  )
   t.same([busy.take('a'), busy.take('a'), busy.take('a'), busy.take('a')], [2, 3, 4, undefined])
   t.notOk(busy.isBusy('a') || busy.isAwaited('a'))
   t.end()

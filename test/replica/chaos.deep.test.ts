@@ -25,16 +25,27 @@ class Chaos {
     this.cluster = new ValuesCluster({
       seed,
       poolBytes: 32 << 10,
-      config: { segmentBytesMax: 3000, indexIntervalBytes: 500, flush: this.#picks(['always', 'always', 'interval']) as 'always' | 'interval', flushIntervalMs: 200 }
+      config: {
+        segmentBytesMax: 3000,
+        indexIntervalBytes: 500,
+        flush: this.#picks(['always', 'always', 'interval']) as 'always' | 'interval',
+        flushIntervalMs: 200
+      }
     })
     for (const member of everybody.slice(3)) this.cluster.add(member).start()
   }
 
-  #picks<T> (list: readonly T[]): T { return list[Math.floor(this.chance.next() * list.length)]! }
+  #picks<T> (list: readonly T[]): T {
+    return list[Math.floor(this.chance.next() * list.length)]!
+  }
 
-  get #isWeak (): boolean { return this.cluster.options.config!.flush !== 'always' }
+  get #isWeak (): boolean {
+    return this.cluster.options.config!.flush !== 'always'
+  }
 
-  #below (end: number): number { return Math.floor(this.chance.next() * end) }
+  #below (end: number): number {
+    return Math.floor(this.chance.next() * end)
+  }
 
   #weather (): void {
     const { links } = this.cluster
@@ -63,14 +74,19 @@ class Chaos {
     const dead = [...cluster.nodes.values()].filter(({ running }) => !running)
     const node = this.#node()
     switch (this.#below(14)) {
-      case 0: this.#weather(); break
-      case 1: case 2:
+      case 0:
+        this.#weather()
+        break
+      case 1:
+      case 2:
         if (node === undefined || dead.length > 1) break
         this.deeds.push(`crash ${node.member}`)
         node.crash(!this.#isWeak && this.chance.next() < 0.5)
         if (this.chance.next() < 0.5) cluster.tellPeers(node.member, false)
         break
-      case 3: case 4: case 5:
+      case 3:
+      case 4:
+      case 5:
         if (dead.length === 0) break
         this.deeds.push(`start ${dead[0]!.member}`)
         dead[0]!.start()
@@ -81,7 +97,8 @@ class Chaos {
         else if (node !== undefined) cluster.links.apart.add(node.member)
         this.deeds.push(`apart ${[...cluster.links.apart].join()}`)
         break
-      case 7: case 8: {
+      case 7:
+      case 8: {
         if (node === undefined) break
         this.deeds.push(`fault ${node.member}`)
         // Without a sync for each write, one that fails takes back what was acknowledged: nothing to count on.
@@ -95,13 +112,16 @@ class Chaos {
         this.deeds.push(`full ${node.member}`)
         node.disk.capacity = node.disk.capacity === Infinity ? node.disk.usedBytes + this.#below(10_000) : Infinity
         break
-      case 10: case 11:
+      case 10:
+      case 11:
         if (node === undefined) break
         this.deeds.push(`retention ${node.member}`)
         cluster.act(node, ({ log, state }, out) => {
           // The values are in the batches: those may go that a snapshot holds.
           const limit = Math.min(log.highWatermark, log.snapshotOffset, state.neededFrom(log.snapshotOffset))
-          if (limit > log.logStartOffset) log.deleteBefore(Math.max(log.logStartOffset, limit - this.#below(30)) as Offset, out)
+          if (limit > log.logStartOffset) {
+            log.deleteBefore(Math.max(log.logStartOffset, limit - this.#below(30)) as Offset, out)
+          }
         })
         break
       case 12:
@@ -112,17 +132,29 @@ class Chaos {
         break
       case 13: {
         const to = this.#picks(everybody) as MemberId
-        if (cluster.leader !== undefined) cluster.act(cluster.leader, (replica, out) => { replica.transfer(to, out) })
+        if (cluster.leader !== undefined) {
+          cluster.act(cluster.leader, (replica, out) => {
+            replica.transfer(to, out)
+          })
+        }
       }
     }
   }
 
   #shuffled (): number[] {
-    return everybody.map(member => ({ member, at: this.chance.next() })).sort((a, b) => a.at - b.at).map(({ member }) => member)
+    return everybody.map(member => ({ member, at: this.chance.next() })).sort((a, b) => a.at - b.at).map(({ member }) =>
+      member
+    )
   }
 
   #aim (): void {
-    for (const node of this.cluster.live) this.cluster.act(node, (replica, out) => replica.setTarget({ voters: this.target as MemberId[], learners: [], generation: this.generation }, out))
+    for (const node of this.cluster.live) {
+      this.cluster.act(
+        node,
+        (replica, out) =>
+          replica.setTarget({ voters: this.target as MemberId[], learners: [], generation: this.generation }, out)
+      )
+    }
   }
 
   /** All faults end. Who is to be in the group comes to hold the same. */
@@ -142,7 +174,10 @@ class Chaos {
       const { leader } = cluster
       if (leader === undefined || !leader.replica.settled || !leader.replica.canAppend) return false
       const members = this.target.map(member => cluster.at(member))
-      return members.every(({ log, replica }) => log.logEndOffset === leader.log.logEndOffset && replica.highWatermark === log.logEndOffset && log.durableEndOffset === log.logEndOffset)
+      return members.every(({ log, replica }) =>
+        log.logEndOffset === leader.log.logEndOffset && replica.highWatermark === log.logEndOffset &&
+        log.durableEndOffset === log.logEndOffset
+      )
     }
     await cluster.until(isThere, `${this.target.join()} hold the same`, 60_000)
     cluster.propose(3)
@@ -169,7 +204,14 @@ for (const seed of seeds) {
     } catch (error) {
       t.fail(`${String(error)}\n${cluster.toString()}`)
     }
-    if (process.env.CHAOS_NOTES !== undefined) t.comment(JSON.stringify(Object.fromEntries(cluster.links.sent)), cluster.committed.size, cluster.crashes.length, cluster.options.config!.flush)
+    if (process.env.CHAOS_NOTES !== undefined) {
+      t.comment(
+        JSON.stringify(Object.fromEntries(cluster.links.sent)),
+        cluster.committed.size,
+        cluster.crashes.length,
+        cluster.options.config!.flush
+      )
+    }
     t.same(cluster.crashes.filter(crash => !expected.test(crash)), [], chaos.deeds.slice(-20).join('; '))
   })
 }

@@ -10,7 +10,8 @@ t.setTimeout(600_000)
 
 /** The next so many syncs of its log fail. */
 function failSyncs (node: Node<Values>, count: number): void {
-  node.disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') && count-- > 0 ? 'EIO' : undefined
+  node.disk.fault = (operation, path) =>
+    operation === 'sync' && path.endsWith('.log') && count-- > 0 ? 'EIO' : undefined
 }
 
 t.test('a leader whose sync fails drops what it wrote and leads no more in its term; another goes on', async t => {
@@ -48,7 +49,8 @@ t.test('a log that cannot be repaired is opened anew', async t => {
   await cluster.append(5)
   const node = cluster.followers[0]!
   let failures = 2
-  node.disk.fault = (operation, path) => (operation === 'sync' && path.endsWith('.log')) || (operation === 'rename' && failures-- > 0) ? 'EIO' : undefined
+  node.disk.fault = (operation, path) =>
+    (operation === 'sync' && path.endsWith('.log')) || (operation === 'rename' && failures-- > 0) ? 'EIO' : undefined
   cluster.propose(2)
   await cluster.until(() => node.crashes.length > 0, 'its actor gives up')
   node.disk.fault = undefined
@@ -64,10 +66,16 @@ t.test('a leader whose disk is full leaves the lead to another, and follows when
   const old = cluster.leader!
   old.disk.capacity = old.disk.usedBytes
   cluster.propose(3, 100_000)
-  await cluster.until(() => old.log.refusal === 'full' && cluster.leader !== undefined && cluster.leader !== old, 'another leads')
+  await cluster.until(
+    () => old.log.refusal === 'full' && cluster.leader !== undefined && cluster.leader !== old,
+    'another leads'
+  )
   await cluster.elected()
   cluster.propose(4)
-  await cluster.until(() => cluster.leader!.replica.highWatermark === cluster.leader!.log.logEndOffset, 'two of three are enough')
+  await cluster.until(
+    () => cluster.leader!.replica.highWatermark === cluster.leader!.log.logEndOffset,
+    'two of three are enough'
+  )
   await cluster.run(20_000)
   t.notOk(old.replica.role === 'leader')
   const { term } = cluster.leader!.replica
@@ -91,7 +99,10 @@ t.test('a follower whose disk is full is waited for, without hurry', async t => 
   t.equal(cluster.leader!.replica.highWatermark, 9)
   const before = cluster.links.sent.get('append-entries')!
   await cluster.run(10_000)
-  t.ok(cluster.links.sent.get('append-entries')! - before < 250, `${cluster.links.sent.get('append-entries')! - before} messages in ten seconds`)
+  t.ok(
+    cluster.links.sent.get('append-entries')! - before < 250,
+    `${cluster.links.sent.get('append-entries')! - before} messages in ten seconds`
+  )
   node.disk.capacity = Infinity
   await cluster.even()
   await cluster.until(() => cluster.leader!.replica.inSync().includes(node.member), 'it is in sync again')
@@ -113,7 +124,10 @@ t.test('all disks are full: one leads for those who read, and when there is room
   await cluster.until(() => cluster.leader !== undefined, 'one leads', 10_000)
   const leader = cluster.leader!
   const { term } = leader.replica
-  t.same([leader.replica.readable, leader.replica.canAppend, leader.replica.highWatermark, leader.log.logEndOffset], [true, false, 5, 5])
+  t.same(
+    [leader.replica.readable, leader.replica.canAppend, leader.replica.highWatermark, leader.log.logEndOffset],
+    [true, false, 5, 5]
+  )
   await cluster.run(10_000)
   t.same([cluster.leader?.member, leader.replica.term], [leader.member, term], 'it stays')
   for (const node of cluster.live) node.disk.capacity = Infinity
@@ -129,7 +143,11 @@ t.test('all disks are full, and room comes elsewhere than at the leader: it hand
   await cluster.until(() => cluster.leader !== undefined, 'one leads', 10_000)
   const full = cluster.leader!
   for (const node of cluster.followers) node.disk.capacity = Infinity
-  await cluster.until(() => cluster.leader !== full && cluster.leader?.replica.canAppend === true, 'one with room leads', 5000)
+  await cluster.until(
+    () => cluster.leader !== full && cluster.leader?.replica.canAppend === true,
+    'one with room leads',
+    5000
+  )
   const { leader } = cluster
   cluster.propose(4)
   await cluster.until(() => leader!.replica.highWatermark === leader!.log.logEndOffset, 'two of three are enough')
@@ -153,7 +171,9 @@ t.test('a broker whose disk is full does not get its partition back, and asking 
   const { term } = leader.replica
   await cluster.run(1000)
   let begun: boolean | undefined
-  cluster.act(leader, (replica, out) => { begun = replica.transfer(old.member, out) })
+  cluster.act(leader, (replica, out) => {
+    begun = replica.transfer(old.member, out)
+  })
   await cluster.run(1)
   t.same([begun, leader.replica.canAppend], [false, true])
   await cluster.run(5000)
@@ -168,7 +188,8 @@ t.test('while votes cannot be saved nobody is elected, and the disk is asked twi
   const cluster = new ValuesCluster()
   await cluster.append(3)
   for (const node of cluster.live) node.crash(false)
-  const fault = (_operation: string, path: string): string | undefined => path.includes('hard-state') ? 'EIO' : undefined
+  const fault = (_operation: string, path: string): string | undefined =>
+    path.includes('hard-state') ? 'EIO' : undefined
   for (const node of cluster.nodes.values()) {
     node.start()
     await cluster.run(20)
@@ -176,7 +197,8 @@ t.test('while votes cannot be saved nobody is elected, and the disk is asked twi
   }
   await cluster.run(20_000)
   t.equal(cluster.leader, undefined)
-  const operations = (): number => cluster.live.reduce((sum, { disk }) => sum + (disk.counts.get('write') ?? 0) + (disk.counts.get('remove') ?? 0), 0)
+  const operations = (): number =>
+    cluster.live.reduce((sum, { disk }) => sum + (disk.counts.get('write') ?? 0) + (disk.counts.get('remove') ?? 0), 0)
   const before = operations()
   await cluster.run(10_000)
   t.ok(operations() - before < 3 * 2 * 10 * 2, `${operations() - before} in ten seconds`)
@@ -190,11 +212,15 @@ t.test('a broker alone whose votes cannot be saved asks no more often the longer
   const cluster = new ValuesCluster({ initial: [1] })
   await cluster.run(0)
   const node = cluster.at(1)
-  node.disk.fault = (_operation, path) => path.includes('hard-state') && node.disk.counts.get('look')! > 3 ? 'EIO' : undefined
+  node.disk.fault = (_operation, path) =>
+    path.includes('hard-state') && node.disk.counts.get('look')! > 3 ? 'EIO' : undefined
   await cluster.run(60_000)
   const removals = node.disk.counts.get('remove') ?? 0
   await cluster.run(10_000)
-  t.ok((node.disk.counts.get('remove') ?? 0) - removals < 60, `${(node.disk.counts.get('remove') ?? 0) - removals} in ten seconds`)
+  t.ok(
+    (node.disk.counts.get('remove') ?? 0) - removals < 60,
+    `${(node.disk.counts.get('remove') ?? 0) - removals} in ten seconds`
+  )
   node.disk.fault = undefined
   await cluster.append(1)
   t.same(cluster.check(), [])
@@ -207,7 +233,10 @@ t.test('a full disk keeps room for votes', async t => {
   for (const node of cluster.live) node.disk.capacity = node.disk.usedBytes
   cluster.leader!.crash(false)
   await cluster.run(3000)
-  t.ok(cluster.live.some(({ replica }) => replica.term > 1 && replica.role === 'leader'), 'one is elected, if only for those who read')
+  t.ok(
+    cluster.live.some(({ replica }) => replica.term > 1 && replica.role === 'leader'),
+    'one is elected, if only for those who read'
+  )
   await cluster.close()
 })
 
@@ -247,7 +276,10 @@ t.test('a sync that fails behind `interval` takes back what was acknowledged: su
 })
 
 t.test('a majority lost what was committed: who still holds it goes on with what they have', async t => {
-  const cluster = new ValuesCluster({ config: { flush: 'os' as const }, amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined })
+  const cluster = new ValuesCluster({
+    config: { flush: 'os' as const },
+    amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
+  })
   await cluster.append(10)
   await cluster.until(() => cluster.isEven, 'all have it')
   const kept = cluster.at(3)
@@ -260,7 +292,11 @@ t.test('a majority lost what was committed: who still holds it goes on with what
   }
   await cluster.run(30_000)
   t.equal(cluster.leader, undefined, 'who is away may hold what was committed')
-  await cluster.until(() => cluster.leader !== undefined && cluster.leader !== kept && cluster.leader.replica.established, 'they go on without', 60_000)
+  await cluster.until(
+    () => cluster.leader !== undefined && cluster.leader !== kept && cluster.leader.replica.established,
+    'they go on without',
+    60_000
+  )
   cluster.propose(3)
   await cluster.until(() => cluster.leader!.replica.highWatermark >= 3, 'and write')
   t.ok(kept.replica.highWatermark > cluster.leader!.log.logEndOffset)
@@ -272,10 +308,16 @@ t.test('a majority lost what was committed: who still holds it goes on with what
 })
 
 t.test('who lost its log does not lead by the group that it was made with', async t => {
-  const cluster = new ValuesCluster({ initial: [1], amnesia: ({ member, starts }) => member === 1 && starts > 1 ? 'surely' : undefined })
+  const cluster = new ValuesCluster({
+    initial: [1],
+    amnesia: ({ member, starts }) => member === 1 && starts > 1 ? 'surely' : undefined
+  })
   await cluster.append(3)
   for (const member of [2, 3]) cluster.add(member).start()
-  cluster.act(cluster.leader!, (replica, out) => replica.setTarget({ voters: [1, 2, 3] as MemberId[], learners: [] }, out))
+  cluster.act(
+    cluster.leader!,
+    (replica, out) => replica.setTarget({ voters: [1, 2, 3] as MemberId[], learners: [] }, out)
+  )
   await cluster.until(() => cluster.leader!.replica.settled && cluster.isEven, 'they are three')
   const lost = cluster.at(1)
   lost.crash(true)
@@ -285,7 +327,10 @@ t.test('who lost its log does not lead by the group that it was made with', asyn
   cluster.links.apart.add(lost.member)
   lost.start()
   await cluster.run(10_000)
-  t.same([lost.replica.role, lost.replica.canAppend, lost.replica.readable, lost.replica.electsItself], ['follower', false, false, false])
+  t.same(
+    [lost.replica.role, lost.replica.canAppend, lost.replica.readable, lost.replica.electsItself],
+    ['follower', false, false, false]
+  )
   cluster.links.apart.clear()
   cluster.propose(1)
   await cluster.until(() => cluster.live.length === 3 && cluster.isEven, 'it has what the others have')
@@ -295,11 +340,19 @@ t.test('who lost its log does not lead by the group that it was made with', asyn
 })
 
 t.test('who may have lost the word that others are in its group waits for them, and leads alone only when nobody comes', async t => {
-  const options = { initial: [1], config: { flush: 'os' as const }, meant: [1, 2, 3] as MemberId[], amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined }
+  const options = {
+    initial: [1],
+    config: { flush: 'os' as const },
+    meant: [1, 2, 3] as MemberId[],
+    amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
+  }
   const cluster = new ValuesCluster(options)
   await cluster.append(3)
   for (const member of [2, 3]) cluster.add(member).start()
-  cluster.act(cluster.leader!, (replica, out) => replica.setTarget({ voters: [1, 2, 3] as MemberId[], learners: [] }, out))
+  cluster.act(
+    cluster.leader!,
+    (replica, out) => replica.setTarget({ voters: [1, 2, 3] as MemberId[], learners: [] }, out)
+  )
   await cluster.until(() => cluster.leader!.replica.settled && cluster.isEven, 'they are three')
   const lost = cluster.at(1)
   lost.crash(true)
@@ -331,7 +384,10 @@ t.test('who may have lost the word that others are in its group waits for them, 
 t.test('a leader whose files are damaged lets another one send a follower what it lacks', async t => {
   // The checksum is wrong, or there is no batch at all.
   for (const at of [100, 16]) {
-    const cluster = new ValuesCluster({ config: { segmentBytesMax: 4000, indexIntervalBytes: 500 }, poolBytes: 16 << 10 })
+    const cluster = new ValuesCluster({
+      config: { segmentBytesMax: 4000, indexIntervalBytes: 500 },
+      poolBytes: 16 << 10
+    })
     await cluster.append(2)
     const behind = cluster.followers[0]!
     const { leader } = cluster
@@ -359,7 +415,16 @@ t.test('a follower that drops damaged batches says so once', async t => {
   const { leader } = cluster
   const term = leader!.replica.term
   const damaged = {
-    kind: 'append-entries', from: leader!.member, to: one!.member, term, offset: 2, previousTerm: term, endOffset: 3, entryTerm: term, highWatermark: 2, batches: [new Uint8Array(80)]
+    kind: 'append-entries',
+    from: leader!.member,
+    to: one!.member,
+    term,
+    offset: 2,
+    previousTerm: term,
+    endOffset: 3,
+    entryTerm: term,
+    highWatermark: 2,
+    batches: [new Uint8Array(80)]
   }
   for (let i = 0; i < 3; i++) one!.tell({ kind: 'raft-in', message: damaged })
   await cluster.append(2)

@@ -11,7 +11,13 @@ t.test('requests keep their order, and bytes that were only borrowed', async t =
   t.ok(held.holds)
   const buffer = Buffer.from('a batch')
   const first = { kind: 'append', replyTo, correlation: 1, acks: -1, records: buffer.subarray(2) }
-  const second = { kind: 'join-group', replyTo, correlation: 2, id: null, protocols: [{ name: 'range', metadata: buffer.subarray(0, 1) }] }
+  const second = {
+    kind: 'join-group',
+    replyTo,
+    correlation: 2,
+    id: null,
+    protocols: [{ name: 'range', metadata: buffer.subarray(0, 1) }]
+  }
   held.add(first, 1)
   held.add(second, 2)
   t.equal(held.count, 2)

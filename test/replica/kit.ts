@@ -59,8 +59,8 @@ export interface Parts<State extends DerivedState> {
 }
 
 export interface Owner<State extends DerivedState> {
-  state (): State
-  actor (parts: Parts<State>): Actor
+  state(): State
+  actor(parts: Parts<State>): Actor
 }
 
 export class Node<State extends DerivedState = DerivedState> {
@@ -93,16 +93,22 @@ export class Node<State extends DerivedState = DerivedState> {
     const { scheduler, seed } = cluster
     this.disk = new FaultyDisk({
       chance: seededChance(seed * 100 + member),
-      schedule: (delayMs, work) => { scheduler.later(delayMs, work) },
+      schedule: (delayMs, work) => {
+        scheduler.later(delayMs, work)
+      },
       delayMs: operation => operation === 'sync' ? 0.3 : 0.05,
       wallMs: () => scheduler.clock.wallMs()
     })
   }
 
-  get log (): Log { return this.replica.log }
+  get log (): Log {
+    return this.replica.log
+  }
 
   /** It runs, and has opened its log. */
-  get isUp (): boolean { return this.running && this.#made === this.starts }
+  get isUp (): boolean {
+    return this.running && this.#made === this.starts
+  }
 
   start (): void {
     const { scheduler, options, owner } = this.cluster
@@ -111,23 +117,56 @@ export class Node<State extends DerivedState = DerivedState> {
     const own = ++this.starts
     const system = this.system = new ActorSystem({
       scheduler,
-      onEvent: event => { if (event.kind === 'actor-crashed' || event.kind === 'actor-given-up' || event.kind === 'actor-close-failed') this.crashes.push(event.error) }
+      onEvent: event => {
+        if (event.kind === 'actor-crashed' || event.kind === 'actor-given-up' || event.kind === 'actor-close-failed') {
+          this.crashes.push(event.error)
+        }
+      }
     })
-    const started = (promise: Promise<void>): void => { promise.catch(error => { if (this.starts === own && this.running) this.crashes.push(error) }) }
+    const started = (promise: Promise<void>): void => {
+      promise.catch(error => {
+        if (this.starts === own && this.running) this.crashes.push(error)
+      })
+    }
     const pool = new BlockPool(options.poolBytes ?? 1 << 20, 4096, () => system.turn)
     const { throttle } = options
-    const readEntries = entriesReader(directory, new SegmentReader({ disk, clock: scheduler.clock }), throttle === undefined
-      ? undefined
-      : new ReadThrottle({ bytesPerSecond: throttle, clock: scheduler.clock, every: (periodMs, callback) => scheduler.every(periodMs, callback) }))
-    started(system.start(peersId, async () => ({ receive: message => this.cluster.links.take(this.member, message as PeersMessage) })))
-    started(system.start(controllerId, async () => ({ receive: message => { this.told.push(message) } })))
-    started(system.start(clientId, async () => ({ receive: message => { this.answers.push(message as Message & { correlation: number }) } })))
-    started(system.start(votesId, async () => new Votes(await HardStateStore.open(disk, '/data/meta'), async () => { disk.capacity += 1 << 20 })))
+    const readEntries = entriesReader(
+      directory,
+      new SegmentReader({ disk, clock: scheduler.clock }),
+      throttle === undefined
+        ? undefined
+        : new ReadThrottle({
+          bytesPerSecond: throttle,
+          clock: scheduler.clock,
+          every: (periodMs, callback) => scheduler.every(periodMs, callback)
+        })
+    )
+    started(
+      system.start(peersId, async () => ({
+        receive: message => this.cluster.links.take(this.member, message as PeersMessage)
+      }))
+    )
+    started(system.start(controllerId, async () => ({
+      receive: message => {
+        this.told.push(message)
+      }
+    })))
+    started(system.start(clientId, async () => ({
+      receive: message => {
+        this.answers.push(message as Message & { correlation: number })
+      }
+    })))
+    started(system.start(votesId, async () =>
+      new Votes(await HardStateStore.open(disk, '/data/meta'), async () => {
+        disk.capacity += 1 << 20
+      })))
     started(system.start(groupId, async () => {
       const state = owner.state()
       const replicaState = new ReplicaState(this.cluster.initial, state)
       const config = { ...defaultLogConfig, ...options.config }
-      const notes = new AmnesiaNotes(disk, directory, error => { this.crashes.push(error as Error) })
+      const notes = new AmnesiaNotes(disk, directory, error => {
+        this.crashes.push(error as Error)
+      })
       if (await notes.isAstray()) {
         await notes.write('surely')
         await disk.removeFolder(directory)
@@ -135,7 +174,15 @@ export class Node<State extends DerivedState = DerivedState> {
       }
       const isLost = (await disk.list(directory)).length === 0 && (await readVotedGroups(disk, '/data/meta')).has(group)
       if (isLost && this.cluster.initial.voters.length > 1) await notes.write('surely')
-      const opened = await Log.open({ directory, disk, pool, clock: scheduler.clock, config, bootId: `boot ${this.#boot}`, keptFrom: () => replicaState.keptFrom }, replicaState.replay())
+      const opened = await Log.open({
+        directory,
+        disk,
+        pool,
+        clock: scheduler.clock,
+        config,
+        bootId: `boot ${this.#boot}`,
+        keptFrom: () => replicaState.keptFrom
+      }, replicaState.replay())
       if (opened.state === 'damaged') throw new Error(opened.damage.reason)
       const loss = await notes.read()
       const replica = new Replica({
@@ -146,7 +193,14 @@ export class Node<State extends DerivedState = DerivedState> {
         votes: votesId,
         peers: peersId,
         chance: seededChance(this.cluster.seed * 1000 + this.member * 10 + this.starts),
-        timing: { tickMs: 50, heartbeatTicks: 2, electionTicks: 10, checkQuorum: true, lagMsMax: 2000, ...options.timing },
+        timing: {
+          tickMs: 50,
+          heartbeatTicks: 2,
+          electionTicks: 10,
+          checkQuorum: true,
+          lagMsMax: 2000,
+          ...options.timing
+        },
         limits: { inflightBytesMax: 64 << 10, inflightMessagesMax: 2, messageBytesMax: 4 << 10, ...options.limits },
         readEntries: (plan, bytesMax, lags, done) => {
           this.loads++
@@ -156,8 +210,12 @@ export class Node<State extends DerivedState = DerivedState> {
         alwaysSynced: config.flush === 'always',
         notes,
         noted: loss !== undefined,
-        onElection: () => { this.elections++ },
-        onDamage: (offset, from) => { this.damages.push([offset, from]) },
+        onElection: () => {
+          this.elections++
+        },
+        onDamage: (offset, from) => {
+          this.damages.push([offset, from])
+        },
         meant: options.meant ?? [this.member]
       })
       this.#made = own
@@ -193,7 +251,11 @@ export class Node<State extends DerivedState = DerivedState> {
 
   /** The batches in its files, from where they begin. */
   batches (): BatchSeen[] {
-    const bytes = this.log.segments.map(({ base, writtenSize }) => writtenSize === 0 ? new Uint8Array(0) : this.disk.peek(segmentPath(directory, base, 'log')).subarray(0, writtenSize))
+    const bytes = this.log.segments.map(({ base, writtenSize }) =>
+      writtenSize === 0
+        ? new Uint8Array(0)
+        : this.disk.peek(segmentPath(directory, base, 'log')).subarray(0, writtenSize)
+    )
     return splitBatches(Buffer.concat(bytes))
   }
 }
@@ -259,20 +321,30 @@ export class Cluster<State extends DerivedState = DerivedState> {
     return node
   }
 
-  at (member: number): Node<State> { return this.nodes.get(member as MemberId)! }
-
-  get live (): Node<State>[] { return [...this.nodes.values()].filter(({ isUp }) => isUp) }
-
-  get leader (): Node<State> | undefined {
-    return this.live.filter(({ replica }) => replica.role === 'leader').sort((a, b) => b.replica.term - a.replica.term)[0]
+  at (member: number): Node<State> {
+    return this.nodes.get(member as MemberId)!
   }
 
-  get followers (): Node<State>[] { return this.live.filter(node => node !== this.leader) }
+  get live (): Node<State>[] {
+    return [...this.nodes.values()].filter(({ isUp }) => isUp)
+  }
+
+  get leader (): Node<State> | undefined {
+    return this.live.filter(({ replica }) => replica.role === 'leader').sort((a, b) =>
+      b.replica.term - a.replica.term
+    )[0]
+  }
+
+  get followers (): Node<State>[] {
+    return this.live.filter(node => node !== this.leader)
+  }
 
   /** Lets time pass until `work` is done. */
   async within<T> (work: Promise<T>): Promise<T> {
     const state = { over: false }
-    const done = (): void => { state.over = true }
+    const done = (): void => {
+      state.over = true
+    }
     work.then(done, done)
     for (let i = 0; i < 5000 && !state.over; i++) await this.run(1)
     if (!state.over) throw new Error('it takes for ever')
@@ -301,7 +373,10 @@ export class Cluster<State extends DerivedState = DerivedState> {
   /** Everybody who runs holds what the leader holds, and knows that it is committed. */
   get isEven (): boolean {
     const end = this.leader?.log.logEndOffset
-    return this.live.every(({ log, replica }) => log.logEndOffset === end && log.durableEndOffset === end && replica.highWatermark === end && log.refusal === undefined)
+    return this.live.every(({ log, replica }) =>
+      log.logEndOffset === end && log.durableEndOffset === end && replica.highWatermark === end &&
+      log.refusal === undefined
+    )
   }
 
   async even (): Promise<void> {
@@ -320,7 +395,11 @@ export class Cluster<State extends DerivedState = DerivedState> {
       const from = Math.max(first!.node.log.firstOffset, other.node.log.firstOffset)
       const left = first!.batches.filter(({ base }) => base >= from)
       const right = other.batches.filter(({ base }) => base >= from)
-      if (left.length !== right.length) return `${first!.node.member} has ${left.length} batches from ${from} on, ${other.node.member} has ${right.length}`
+      if (left.length !== right.length) {
+        return `${
+          first!.node.member
+        } has ${left.length} batches from ${from} on, ${other.node.member} has ${right.length}`
+      }
       const index = left.findIndex(({ bytes }, i) => !Buffer.from(bytes).equals(right[i]!.bytes))
       if (index >= 0) return `${first!.node.member} and ${other.node.member} differ at ${left[index]!.base}`
     }
@@ -333,8 +412,11 @@ export class Cluster<State extends DerivedState = DerivedState> {
 
   toString (): string {
     return this.live.map(({ member, replica, log, crashes }) =>
-      `${member} ${replica.role} term ${replica.term} leader ${replica.leader} log ${log.firstOffset}..${log.durableEndOffset}..${log.logEndOffset} hw ${replica.highWatermark} ${log.refusal ?? ''} ` +
-      `${JSON.stringify(replica.configuration)} ${crashes.at(-1)?.stack ?? ''}`).join('\n')
+      `${member} ${replica.role} term ${replica.term} leader ${replica.leader} log ${log.firstOffset}..${log.durableEndOffset}..${log.logEndOffset} hw ${replica.highWatermark} ${
+        log.refusal ?? ''
+      } ` +
+      `${JSON.stringify(replica.configuration)} ${crashes.at(-1)?.stack ?? ''}`
+    ).join('\n')
   }
 
   async close (): Promise<void> {

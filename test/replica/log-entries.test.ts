@@ -10,7 +10,9 @@ import { type Decided, LogEntries } from '../../src/replica/log-entries.ts'
 t.test('who was told of a commit does not wait any more', t => {
   const entries = new LogEntries<number, any>({ form: 'none', apply: () => {}, snapshot: () => [], restore: () => {} })
   const waiting: Decided[] = [1, 2, 3].map(() => () => {})
-  for (const [index, decided] of waiting.entries()) entries.add({ endOffset: index + 1 as Offset, entries: () => [], decided: [decided] })
+  for (const [index, decided] of waiting.entries()) {
+    entries.add({ endOffset: index + 1 as Offset, entries: () => [], decided: [decided] })
+  }
   t.same(entries.commit(1 as Offset), waiting.slice(0, 1))
   t.same(entries.takeDecided(), waiting.slice(1))
   t.same(entries.takeDecided(), [])
@@ -20,8 +22,17 @@ t.test('who was told of a commit does not wait any more', t => {
 
 t.test('records are read when they are committed, and not if they are taken back', t => {
   const applied: number[] = []
-  const entries = new LogEntries<number, any>({ form: 'none', apply: (entry: number) => { applied.push(entry) }, snapshot: () => [], restore: () => {} })
-  const batches = [[encode(1), encode(2)], [new Uint8Array([0xc1])], [encode(3)]].map(values => buildBatch({ records: values.map(value => ({ value })) }))
+  const entries = new LogEntries<number, any>({
+    form: 'none',
+    apply: (entry: number) => {
+      applied.push(entry)
+    },
+    snapshot: () => [],
+    restore: () => {}
+  })
+  const batches = [[encode(1), encode(2)], [new Uint8Array([0xc1])], [encode(3)]].map(values =>
+    buildBatch({ records: values.map(value => ({ value })) })
+  )
   const apply = (index: number, offset: number): void => {
     stamp(batches[index]!, 0, offset as Offset, 1 as Term)
     entries.apply(batches[index]!)
@@ -41,8 +52,21 @@ t.test('records are read when they are committed, and not if they are taken back
 t.test('a snapshot stands for all below it, and an older one takes nothing back', t => {
   const made = (own: string): { state: unknown[], entries: LogEntries<number, any> } => {
     const state: unknown[] = [0, own]
-    const restore = (next: readonly unknown[]): void => { state.splice(0, 2, ...next) }
-    return { state, entries: new LogEntries<number, any>({ form: 'sum-1', apply: (add: number) => { (state[0] as number) += add }, snapshot: () => state, restore, adopt: ([sum]: readonly unknown[]) => [sum, own] }) }
+    const restore = (next: readonly unknown[]): void => {
+      state.splice(0, 2, ...next)
+    }
+    return {
+      state,
+      entries: new LogEntries<number, any>({
+        form: 'sum-1',
+        apply: (add: number) => {
+          ;(state[0] as number) += add
+        },
+        snapshot: () => state,
+        restore,
+        adopt: ([sum]: readonly unknown[]) => [sum, own]
+      })
+    }
   }
   const [leader, follower] = [made('a'), made('b')]
   const add = ({ entries }: typeof leader, endOffset: number): void => {
@@ -68,10 +92,17 @@ t.test('a machine reads every form that it names, whichever it writes', t => {
     form = 'list-1'
     readonly restored: unknown[] = []
     apply (): void {}
-    snapshot (): readonly unknown[] { return [] }
-    restore (state: readonly unknown[], form: string): void { this.restored.push([form, ...state]) }
+    snapshot (): readonly unknown[] {
+      return []
+    }
+    restore (state: readonly unknown[], form: string): void {
+      this.restored.push([form, ...state])
+    }
   }
-  const [writer, reader] = [new Machine(), new Machine()].map(machine => new LogEntries<number, Machine>(machine)) as [LogEntries<number, Machine>, LogEntries<number, Machine>]
+  const [writer, reader] = [new Machine(), new Machine()].map(machine => new LogEntries<number, Machine>(machine)) as [
+    LogEntries<number, Machine>,
+    LogEntries<number, Machine>
+  ]
   reader.restore(writer.snapshot())
   writer.machine.form = 'list-2'
   reader.restore(writer.snapshot())
@@ -85,12 +116,20 @@ t.test('a machine reads every form that it names, whichever it writes', t => {
 
 t.test('batches in order, each once, whatever is cut off and comes again', t => {
   const applied: number[] = []
-  const entries = new LogEntries<number, any>({ form: 'none', apply: (entry: number) => { applied.push(entry) }, snapshot: () => [], restore: () => {} })
+  const entries = new LogEntries<number, any>({
+    form: 'none',
+    apply: (entry: number) => {
+      applied.push(entry)
+    },
+    snapshot: () => [],
+    restore: () => {}
+  })
   const arrive = (batch: Uint8Array, offset: number): void => {
     stamp(batch, 0, offset as Offset, 1 as Term)
     entries.apply(batch)
   }
-  const add = (endOffset: number): void => entries.add({ endOffset: endOffset as Offset, entries: () => [endOffset], decided: [] })
+  const add = (endOffset: number): void =>
+    entries.add({ endOffset: endOffset as Offset, entries: () => [endOffset], decided: [] })
   const configuration = (): Uint8Array => configurationBatch({ voters: [1 as MemberId], outgoing: [], learners: [] })
   arrive(buildBatch({ records: [{ value: encode(1) }, { value: encode(2) }] }), 0)
   arrive(configuration(), 2)

@@ -10,7 +10,10 @@ import { Cluster, type Parts } from './kit.ts'
 t.setTimeout(600_000)
 
 type Entry = readonly [number: number, padding: string]
-interface Decide extends Message { readonly entry: Entry, readonly acknowledge: () => void }
+interface Decide extends Message {
+  readonly entry: Entry
+  readonly acknowledge: () => void
+}
 
 /** Keeps one character for each number: how often it was applied. */
 class Counts implements StateMachine<Entry> {
@@ -21,19 +24,33 @@ class Counts implements StateMachine<Entry> {
     this.counts[number]!++
   }
 
-  snapshot (): number[] { return this.counts }
-  restore (counts: readonly number[]): void { this.counts = [...counts] }
+  snapshot (): number[] {
+    return this.counts
+  }
+  restore (counts: readonly number[]): void {
+    this.counts = [...counts]
+  }
 }
 
 function owner ({ replica, state }: Parts<LogEntries<Entry, Counts>>): Actor {
   if (state.appliedEnd < replica.log.firstOffset) throw new Error('no snapshot covers the removed segments')
-  const host = new StateMachineHost({ replica, entries: state, snapshotBytesMin: 500, led: () => {}, deposed: () => {} })
+  const host = new StateMachineHost({
+    replica,
+    entries: state,
+    snapshotBytesMin: 500,
+    led: () => {},
+    deposed: () => {}
+  })
   return {
     started: out => host.started(out),
     receive: (message, out, now) => {
       const { entry, acknowledge } = message as Decide
       if (message.kind !== 'decide') host.receive(message, out, now)
-      else if (host.canDecide) host.decide([entry], committed => { if (committed) acknowledge() }, out)
+      else if (host.canDecide) {
+        host.decide([entry], committed => {
+          if (committed) acknowledge()
+        }, out)
+      }
     },
     close: async () => await host.close()
   }

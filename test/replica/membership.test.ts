@@ -13,14 +13,25 @@ let generation = 0
 
 function aim (cluster: ValuesCluster, voters: readonly number[], learners: readonly number[] = []): void {
   generation++
-  for (const node of cluster.live) cluster.act(node, (replica, out) => replica.setTarget({ voters: voters as MemberId[], learners: learners as MemberId[], generation }, out))
+  for (const node of cluster.live) {
+    cluster.act(
+      node,
+      (replica, out) =>
+        replica.setTarget({ voters: voters as MemberId[], learners: learners as MemberId[], generation }, out)
+    )
+  }
 }
 
-async function become (cluster: ValuesCluster, voters: readonly number[], learners: readonly number[] = []): Promise<void> {
+async function become (
+  cluster: ValuesCluster,
+  voters: readonly number[],
+  learners: readonly number[] = []
+): Promise<void> {
   aim(cluster, voters, learners)
   const isDone = (): boolean => {
     const replica = cluster.leader?.replica
-    return replica?.settled === true && replica.canAppend && [...replica.configuration.voters].sort().join() === [...voters].sort().join()
+    return replica?.settled === true && replica.canAppend &&
+      [...replica.configuration.voters].sort().join() === [...voters].sort().join()
   }
   await cluster.until(isDone, `voters ${voters.join()}`)
 }
@@ -32,7 +43,8 @@ async function evenMembers (cluster: ValuesCluster): Promise<void> {
     if (leader === undefined) return false
     const { voters, learners } = leader.replica.configuration
     return [...voters, ...learners].map(member => cluster.at(member)).every(({ isUp, log, replica }) =>
-      isUp && log.logEndOffset === leader.log.logEndOffset && replica.highWatermark === log.logEndOffset)
+      isUp && log.logEndOffset === leader.log.logEndOffset && replica.highWatermark === log.logEndOffset
+    )
   }, 'all members hold the same')
 }
 
@@ -50,7 +62,14 @@ t.test('a fourth learns, and then votes in the place of a third', async t => {
     return leader.replica.settled
   }, 'they are 1, 2 and 4')
   t.same(seen.at(-1), '1,2,4 out  learning ')
-  t.ok(seen.every(now => ['1,2,3 out  learning ', '1,2,3 out  learning 4', '1,2,4 out 1,2,3 learning ', '1,2,4 out  learning '].includes(now)), seen.join(' | '))
+  t.ok(
+    seen.every(now =>
+      ['1,2,3 out  learning ', '1,2,3 out  learning 4', '1,2,4 out 1,2,3 learning ', '1,2,4 out  learning '].includes(
+        now
+      )
+    ),
+    seen.join(' | ')
+  )
   t.notOk(fourth.replica.isAlone)
   cluster.propose(5)
   await evenMembers(cluster)
@@ -95,7 +114,10 @@ t.test('a leader that is to leave hands over when it is out', async t => {
   const { role, term } = old.replica
   t.equal(role, 'follower')
   await cluster.run(10_000)
-  t.ok(old.replica.term <= cluster.leader!.replica.term && cluster.leader!.replica.term - term < 3, 'and disturbs nobody')
+  t.ok(
+    old.replica.term <= cluster.leader!.replica.term && cluster.leader!.replica.term - term < 3,
+    'and disturbs nobody'
+  )
   old.crash(false)
   t.same([cluster.check(), cluster.crashes], [[], []])
   await cluster.close()
@@ -112,7 +134,10 @@ t.test('one becomes three, and three become one', async t => {
   t.notOk(cluster.leader!.replica.isAlone)
   await become(cluster, [3])
   cluster.propose(2)
-  await cluster.until(() => cluster.leader!.replica.highWatermark === cluster.leader!.log.logEndOffset, 'alone it commits')
+  await cluster.until(
+    () => cluster.leader!.replica.highWatermark === cluster.leader!.log.logEndOffset,
+    'alone it commits'
+  )
   t.same([cluster.leader!.member, cluster.leader!.replica.isAlone], [3, true])
   const { term } = cluster.leader!.replica
   cluster.at(1).crash(false)
@@ -130,7 +155,9 @@ t.test('the lead is handed to another voter without a pause for an election', as
   await cluster.append(5)
   const old = cluster.leader!
   cluster.propose(20)
-  cluster.act(old, (replica, out) => { t.ok(replica.transfer(3 as MemberId, out)) })
+  cluster.act(old, (replica, out) => {
+    t.ok(replica.transfer(3 as MemberId, out))
+  })
   t.notOk(old.replica.canAppend, 'nothing is taken meanwhile')
   await cluster.until(() => cluster.leader?.member === 3, 'the third leads', 300)
   await cluster.append(2)
@@ -165,7 +192,14 @@ async function retain (cluster: ValuesCluster, members: readonly number[]): Prom
   await cluster.run(2500)
   for (const member of members) {
     const node = cluster.at(member)
-    cluster.act(node, ({ log, state }, out) => log.deleteBefore(Math.min(log.segments.at(-1)!.base, log.snapshotOffset, state.neededFrom(log.snapshotOffset)) as Offset, out))
+    cluster.act(
+      node,
+      ({ log, state }, out) =>
+        log.deleteBefore(
+          Math.min(log.segments.at(-1)!.base, log.snapshotOffset, state.neededFrom(log.snapshotOffset)) as Offset,
+          out
+        )
+    )
     await cluster.until(() => node.log.firstOffset > 20, `${member} gives up what is old`)
   }
 }

@@ -13,13 +13,22 @@ const id = { topicId: '000102030405060708090a0b0c0d0e0f' as TopicId, partition: 
 class Words implements StateMachine<string> {
   readonly form = 'words'
   words: string[] = []
-  apply (word: string): void { this.words.push(word) }
-  snapshot (): string[] { return this.words }
-  restore (words: readonly string[]): void { this.words = [...words] }
+  apply (word: string): void {
+    this.words.push(word)
+  }
+  snapshot (): string[] {
+    return this.words
+  }
+  restore (words: readonly string[]): void {
+    this.words = [...words]
+  }
 }
 type State = LogEntries<string, Words>
 
-interface Say extends Request { readonly kind: 'say', readonly word: string }
+interface Say extends Request {
+  readonly kind: 'say'
+  readonly word: string
+}
 
 class Placed implements PlacedOwner {
   readonly calls: string[] = []
@@ -28,7 +37,15 @@ class Placed implements PlacedOwner {
 
   constructor ({ replica, state }: Parts<State>) {
     this.#host = new StateMachineHost({ replica, entries: state, led: () => {}, deposed: () => {} })
-    this.#placed = new PlacedReplica({ ...id, replica, controller: controllerId, owner: this, onLeading: leads => { this.calls.push(leads ? 'leads' : 'leads no more') } })
+    this.#placed = new PlacedReplica({
+      ...id,
+      replica,
+      controller: controllerId,
+      owner: this,
+      onLeading: leads => {
+        this.calls.push(leads ? 'leads' : 'leads no more')
+      }
+    })
   }
 
   started (out: Outbox): void {
@@ -45,8 +62,12 @@ class Placed implements PlacedOwner {
     }
   }
 
-  deposed (): void { this.calls.push('deposed') }
-  advanced (out: Outbox, now: number): void { this.#host.follow(out, now) }
+  deposed (): void {
+    this.calls.push('deposed')
+  }
+  advanced (out: Outbox, now: number): void {
+    this.#host.follow(out, now)
+  }
 
   async close (): Promise<void> {
     this.#placed.close()
@@ -54,13 +75,16 @@ class Placed implements PlacedOwner {
   }
 
   #say ({ replyTo, correlation, word }: Say, out: Outbox): void {
-    const answer = (said: boolean, out: Outbox): void => out.tell(replyTo, { kind: 'said', correlation, said } as Message)
+    const answer = (said: boolean, out: Outbox): void =>
+      out.tell(replyTo, { kind: 'said', correlation, said } as Message)
     if (this.#host.canDecide) this.#host.decide([word], answer, out)
     else answer(false, out)
   }
 }
 
-async function setUp (): Promise<{ cluster: Cluster<State>, actors: Map<Node<State>, Placed>, leader: Node<State>, next: Node<State> }> {
+async function setUp (): Promise<
+  { cluster: Cluster<State>, actors: Map<Node<State>, Placed>, leader: Node<State>, next: Node<State> }
+> {
   const actors = new Map<Node<State>, Placed>()
   const cluster = new Cluster<State>({
     state: () => new LogEntries(new Words()),
@@ -80,12 +104,17 @@ function say (node: Node<State>, ...words: string[]): void {
 
 t.test('it says that it is there and who leads, and goes where it is assigned', async t => {
   const { cluster, leader, next } = await setUp()
-  t.match(leader.told, [{ kind: 'partition-started', ...id }, { kind: 'leader-elected', ...id, leader: leader.member, voters: [1, 2, 3], generation: -1 }])
+  t.match(leader.told, [
+    { kind: 'partition-started', ...id },
+    { kind: 'leader-elected', ...id, leader: leader.member, voters: [1, 2, 3], generation: -1 }
+  ])
   t.match(next.told, [{ kind: 'partition-started', ...id }])
   cluster.add(4).start()
   await cluster.until(() => cluster.at(4).isUp, 'a fourth')
   const voters = [leader.member, next.member, 4 as MemberId]
-  for (const node of cluster.live) node.tell({ kind: 'partition-assigned', voters, generation: 4, settled: false, certain: true })
+  for (const node of cluster.live) {
+    node.tell({ kind: 'partition-assigned', voters, generation: 4, settled: false, certain: true })
+  }
   await cluster.until(() => {
     const { generation, joint } = leader.told.at(-1) as LeaderElected
     return generation === 4 && joint === false

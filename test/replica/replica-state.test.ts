@@ -16,16 +16,24 @@ t.setTimeout(600_000)
 
 const members = (...ids: number[]): MemberId[] => ids as MemberId[]
 const group = (voters: number[], outgoing: number[] = [], learners: number[] = []): Configuration => ({
-  voters: members(...voters), outgoing: members(...outgoing), learners: members(...learners)
+  voters: members(...voters),
+  outgoing: members(...outgoing),
+  learners: members(...learners)
 })
 
 /** Notes where the batches stood that it was shown. */
 class Notes implements DerivedState {
   bases: number[] = []
 
-  apply (batch: Uint8Array): void { this.bases.push(baseOffsetOf(batch, 0)) }
-  snapshot (below = Infinity): Uint8Array { return Uint8Array.from(this.bases.filter(base => base < below)) }
-  restore (bytes: Uint8Array): void { this.bases = [...bytes] }
+  apply (batch: Uint8Array): void {
+    this.bases.push(baseOffsetOf(batch, 0))
+  }
+  snapshot (below = Infinity): Uint8Array {
+    return Uint8Array.from(this.bases.filter(base => base < below))
+  }
+  restore (bytes: Uint8Array): void {
+    this.bases = [...bytes]
+  }
 }
 
 function at (offset: number, batch: Uint8Array): Uint8Array {
@@ -34,9 +42,10 @@ function at (offset: number, batch: Uint8Array): Uint8Array {
 }
 
 const clients = (): Uint8Array => buildBatch({ records: [{ value: 'x' }] })
-const unknown = (): Uint8Array => buildBatch({ attributes: 0x20, records: [{ key: Uint8Array.of(0, 0, 0, 77), value: 'x' }] })
+const unknown = (): Uint8Array =>
+  buildBatch({ attributes: 0x20, records: [{ key: Uint8Array.of(0, 0, 0, 77), value: 'x' }] })
 
-t.test('configurations are the group\'s, all else is its owner\'s', async t => {
+t.test("configurations are the group's, all else is its owner's", async t => {
   const notes = new Notes()
   const state = new ReplicaState(group([1, 2, 3]), notes)
   t.equal(state.apply(at(0, leaderChangeBatch(1, [1, 2, 3]))), false)
@@ -66,9 +75,15 @@ t.test('a snapshot brings back what was known, and batches of before it change n
   t.same(again.configurations.current, group([1, 2]))
 })
 
-t.test('a snapshot of a time when the owner\'s state was all there was', async t => {
+t.test("a snapshot of a time when the owner's state was all there was", async t => {
   const notes = new Notes()
-  const state = new ReplicaState(group([1]), { apply: () => {}, snapshot: () => encode([]), restore: bytes => { notes.restore(bytes) } })
+  const state = new ReplicaState(group([1]), {
+    apply: () => {},
+    snapshot: () => encode([]),
+    restore: bytes => {
+      notes.restore(bytes)
+    }
+  })
   for (const old of [encode([]), encode([[7, 0, 1000, [0, 0, 0, 0]]])]) {
     state.restore(old)
     t.same(notes.bases, [...old])
@@ -87,14 +102,22 @@ t.test('what a log that begins in the middle is told: nothing of what it gets it
     other.restore(state.snapshot(below as Offset))
     return other
   }
-  t.same(told(20).configurations.current, group([1, 2, 3], [], [4]), 'the joint one is not committed, and may be undone')
+  t.same(
+    told(20).configurations.current,
+    group([1, 2, 3], [], [4]),
+    'the joint one is not committed, and may be undone'
+  )
   t.same(told(31).configurations.current, group([1, 2, 4], [1, 2, 3]))
   const owner = new Notes()
   const other = new ReplicaState(group([9]), owner)
   other.restore(state.snapshot(20 as Offset))
   t.same(owner.bases, [4])
   state.configurations.commit(11 as Offset)
-  t.same(told(5).configurations.current, group([1, 2, 3], [], [4]), 'the oldest that is known is committed: it may be known too early')
+  t.same(
+    told(5).configurations.current,
+    group([1, 2, 3], [], [4]),
+    'the oldest that is known is committed: it may be known too early'
+  )
 })
 
 t.test('batches that alone say who is in the group are needed, those that a snapshot speaks for are not', async t => {
@@ -133,7 +156,11 @@ t.test('a crash while the log is made leaves no log, or one that knows its group
     const after = disk.crash()
     const isThere = (await after.list('/log')).some(name => name.endsWith('.log'))
     seen.add(isThere)
-    t.same((await opened(after, group([1]))).configurations.current, isThere ? group([]) : group([1]), `after ${operations} operations`)
+    t.same(
+      (await opened(after, group([1]))).configurations.current,
+      isThere ? group([]) : group([1]),
+      `after ${operations} operations`
+    )
   }
   t.same([...seen].sort(), [false, true], 'both were seen')
 })

@@ -25,7 +25,10 @@ t.test('a group elects its first voter, and all get what is appended', async t =
   await cluster.append(20)
   t.equal(leader.log.logEndOffset, 20, 'a fresh log begins with the first value')
   for (const node of cluster.live) {
-    t.same([node.replica.highWatermark, node.replica.leader, node.replica.term, cluster.texts(node).length], [20, 1, 1, 20])
+    t.same(
+      [node.replica.highWatermark, node.replica.leader, node.replica.term, cluster.texts(node).length],
+      [20, 1, 1, 20]
+    )
     t.ok(node.replica.established)
   }
   t.same(leader.replica.inSync(), [1, 2, 3])
@@ -170,7 +173,10 @@ for (const inBatch of [false, true]) {
     behind.start()
     await cluster.until(() => cluster.live.length === 3 && cluster.isEven, 'it has caught up')
     t.ok(cluster.links.sent.get('reset-log')! > 0 && leader.loads > 0, 'from the files')
-    t.same([behind.log.firstOffset, behind.log.logStartOffset, behind.log.termAt(firstOffset - 1 as Offset)], [firstOffset, firstOffset, 1])
+    t.same(
+      [behind.log.firstOffset, behind.log.logStartOffset, behind.log.termAt(firstOffset - 1 as Offset)],
+      [firstOffset, firstOffset, 1]
+    )
     t.same(cluster.texts(behind), cluster.texts(leader), 'what it has no batches of it was told')
     t.same(cluster.check(), [])
     await cluster.append(3)
@@ -243,7 +249,10 @@ t.test('a group in which nothing happens sleeps: no timers, no messages; an appe
   const sent = [...cluster.links.sent.values()].reduce((sum, count) => sum + count)
   for (const node of cluster.live) {
     const { timers, openAsks } = node.system.stats()
-    t.same([timers, openAsks, node.replica.quiescent, node.replica.highWatermark, node.replica.established], [0, 0, true, 5, true])
+    t.same(
+      [timers, openAsks, node.replica.quiescent, node.replica.highWatermark, node.replica.established],
+      [0, 0, true, 5, true]
+    )
   }
   await cluster.run(60_000)
   t.equal([...cluster.links.sent.values()].reduce((sum, count) => sum + count), sent)
@@ -286,7 +295,10 @@ t.test('who starts in a sleeping group finds its leader without any word of the 
   node.crash(false)
   await cluster.run(5000)
   node.start()
-  await cluster.until(() => node.replica.leader === cluster.leader!.member && node.replica.highWatermark === 5, 'it follows')
+  await cluster.until(
+    () => node.replica.leader === cluster.leader!.member && node.replica.highWatermark === 5,
+    'it follows'
+  )
   t.equal(cluster.leader!.replica.term, term, 'and nobody had to be elected')
   await cluster.close()
 })
@@ -299,8 +311,20 @@ t.test('messages that lie are dropped, and harm nobody', async t => {
   const broken = Uint8Array.from(batch)
   stamp(broken, 0, 3, 1)
   broken[broken.length - 1]! ^= 1
-  const message = { kind: 'append-entries', from: leader.member, to: follower.member, term: leader.replica.term, offset: 3, previousTerm: 1, endOffset: 4, entryTerm: 1, highWatermark: 3 }
-  for (const batches of [[], [batch], [broken], [batch.subarray(0, 40)], [new Uint8Array(200)]]) follower.tell({ kind: 'raft-in', message: { ...message, batches } })
+  const message = {
+    kind: 'append-entries',
+    from: leader.member,
+    to: follower.member,
+    term: leader.replica.term,
+    offset: 3,
+    previousTerm: 1,
+    endOffset: 4,
+    entryTerm: 1,
+    highWatermark: 3
+  }
+  for (const batches of [[], [batch], [broken], [batch.subarray(0, 40)], [new Uint8Array(200)]]) {
+    follower.tell({ kind: 'raft-in', message: { ...message, batches } })
+  }
   follower.tell({ kind: 'raft-in', message: { ...message, to: leader.member, batches: [] } })
   t.same([follower.log.logEndOffset, cluster.crashes], [3, []])
   await cluster.append(1)

@@ -20,14 +20,22 @@ class Sums implements StateMachine<[key: string, add: number]> {
     else this.values.set(key, (this.values.get(key) ?? 0) * 3 % 1_000_003 + add)
   }
 
-  snapshot (): Array<[string, number]> { return [...this.values] }
-  restore (values: ReadonlyArray<[string, number]>): void { this.values = new Map(values) }
-  toString (): string { return JSON.stringify([...this.values].toSorted()) }
+  snapshot (): Array<[string, number]> {
+    return [...this.values]
+  }
+  restore (values: ReadonlyArray<[string, number]>): void {
+    this.values = new Map(values)
+  }
+  toString (): string {
+    return JSON.stringify([...this.values].toSorted())
+  }
 }
 
 type State = LogEntries<[string, number], Sums>
 type Wishes = Pick<StateMachineOptions<[string, number], Sums>, 'compaction' | 'leadsWithoutRoom' | 'snapshotBytesMin'>
-interface Ask extends Message { readonly act: (owner: Owner, out: Outbox) => void }
+interface Ask extends Message {
+  readonly act: (owner: Owner, out: Outbox) => void
+}
 
 class Owner implements Actor {
   readonly host: StateMachineHost<[string, number], Sums>
@@ -36,17 +44,26 @@ class Owner implements Actor {
   constructor ({ replica, state }: Parts<State>, log: string[], wishes: Wishes) {
     this.log = log
     this.host = new StateMachineHost({
-      replica, entries: state, snapshotBytesMin: 2000, ...wishes, led: () => log.push(`led ${replica.term}`), deposed: () => log.push(`deposed ${replica.self}`)
+      replica,
+      entries: state,
+      snapshotBytesMin: 2000,
+      ...wishes,
+      led: () => log.push(`led ${replica.term}`),
+      deposed: () => log.push(`deposed ${replica.self}`)
     })
   }
 
-  started (out: Outbox): void { this.host.started(out) }
+  started (out: Outbox): void {
+    this.host.started(out)
+  }
   receive (message: Message, out: Outbox, now: number): void {
     if (message.kind === 'ask') (message as Ask).act(this, out)
     else this.host.receive(message, out, now)
   }
 
-  async close (): Promise<void> { await this.host.close() }
+  async close (): Promise<void> {
+    await this.host.close()
+  }
 }
 
 class Sum {
@@ -55,7 +72,8 @@ class Sum {
 
   constructor (wishes: Wishes = {}, { config, ...options }: ClusterOptions = {}) {
     this.cluster = new Cluster<State>(
-      { state: () => new LogEntries(new Sums()), actor: parts => new Owner(parts, this.events, wishes) }, { ...options, config: { segmentBytesMax: 2000, ...config } }
+      { state: () => new LogEntries(new Sums()), actor: parts => new Owner(parts, this.events, wishes) },
+      { ...options, config: { segmentBytesMax: 2000, ...config } }
     )
   }
 
@@ -66,8 +84,11 @@ class Sum {
     node.tell({
       kind: 'ask',
       act: ({ host }: Owner, out: Outbox) => {
-        if (host.canDecide) host.decide([[key, add]], committed => { this.told[`${committed}`]++ }, out)
-        else this.refused++
+        if (host.canDecide) {
+          host.decide([[key, add]], committed => {
+            this.told[`${committed}`]++
+          }, out)
+        } else this.refused++
       }
     } as Message)
   }
@@ -76,7 +97,10 @@ class Sum {
     const answer: { state: string | undefined, known?: boolean } = { state: undefined }
     node.tell({
       kind: 'ask',
-      act: ({ host }: Owner, out: Outbox) => host.read(known => { Object.assign(answer, { known, state: String(host.machine) }) }, out)
+      act: ({ host }: Owner, out: Outbox) =>
+        host.read(known => {
+          Object.assign(answer, { known, state: String(host.machine) })
+        }, out)
     } as Message)
     return answer
   }
@@ -84,11 +108,16 @@ class Sum {
   /** The leader, once it decides. */
   async deciding (): Promise<Node<State>> {
     const { cluster } = this
-    await cluster.until(() => cluster.leader?.replica.established === true && this.events.includes(`led ${cluster.leader.replica.term}`), 'a leader that decides')
+    await cluster.until(
+      () => cluster.leader?.replica.established === true && this.events.includes(`led ${cluster.leader.replica.term}`),
+      'a leader that decides'
+    )
     return cluster.leader!
   }
 
-  get states (): Set<string> { return new Set(this.cluster.live.map(({ state }) => String(state.machine))) }
+  get states (): Set<string> {
+    return new Set(this.cluster.live.map(({ state }) => String(state.machine)))
+  }
 }
 
 t.test('what is decided is the same everywhere, and told once', async t => {
@@ -111,7 +140,13 @@ t.test('a leader that is cut off tells who waits that nobody knows, and its read
   cluster.links.apart.add(first.member)
   for (let i = 0; i < 5; i++) sum.add(first, 'a', 1000 + i)
   const old = sum.read(first)
-  await cluster.until(() => cluster.live.some(node => node !== first && sum.events.includes(`led ${node.replica.term}`) && node.replica.role === 'leader'), 'another leader')
+  await cluster.until(
+    () =>
+      cluster.live.some(node =>
+        node !== first && sum.events.includes(`led ${node.replica.term}`) && node.replica.role === 'leader'
+      ),
+    'another leader'
+  )
   const second = cluster.live.find(node => node !== first && node.replica.role === 'leader')!
   sum.add(second, 'a', 500)
   await cluster.run(100)
@@ -210,7 +245,9 @@ for (const compaction of [undefined, { changesMax: 1000, overhead: 1000 }]) {
     const written = writes()
     await cluster.run(15_000)
     t.same(writes(), written, 'nothing more is written')
-    await restart(({ disk, log }) => disk.poke(`${directory}/${offsetName(log.snapshotOffset)}.snapshot`, new Uint8Array(9)))
+    await restart(({ disk, log }) =>
+      disk.poke(`${directory}/${offsetName(log.snapshotOffset)}.snapshot`, new Uint8Array(9))
+    )
     t.same([...sum.states], before, 'the newest snapshot is not the only one')
     t.same(cluster.crashes, [])
     await cluster.close()
@@ -286,8 +323,19 @@ t.test('a decision without entries is told with all that was decided before it',
   const leader = await sum.deciding()
   await cluster.even()
   const told: string[] = []
-  const act = (work: (decide: (name: string, ...entries: Array<[string, number]>) => void, host: Owner['host']) => void): void => {
-    leader.tell({ kind: 'ask', act: ({ host }: Owner, out: Outbox) => work((name, ...entries) => host.decide(entries, committed => { told.push(`${name} ${committed}`) }, out), host) } as Message)
+  const act = (
+    work: (decide: (name: string, ...entries: Array<[string, number]>) => void, host: Owner['host']) => void
+  ): void => {
+    leader.tell(
+      {
+        kind: 'ask',
+        act: ({ host }: Owner, out: Outbox) =>
+          work((name, ...entries) =>
+            host.decide(entries, committed => {
+              told.push(`${name} ${committed}`)
+            }, out), host)
+      } as Message
+    )
   }
   act((decide, host) => {
     decide('nothing before it')
@@ -322,7 +370,9 @@ t.test('a log that is kept short by the number of its entries begins a little be
   }
   await cluster.run(3000)
   t.ok(snapshots.length > 3)
-  for (const [index, offset] of snapshots.slice(1).entries()) t.ok(offset - snapshots[index]! >= 10 && offset - snapshots[index]! < 15, `from ${snapshots[index]} to ${offset}`)
+  for (const [index, offset] of snapshots.slice(1).entries()) {
+    t.ok(offset - snapshots[index]! >= 10 && offset - snapshots[index]! < 15, `from ${snapshots[index]} to ${offset}`)
+  }
   t.equal(log.logStartOffset, log.oldestSnapshotOffset - 3)
   t.equal(log.oldestSnapshotOffset, snapshots.at(-2))
   await cluster.close()
@@ -338,7 +388,11 @@ t.test('a large decision while the lead is handed over is told of after the turn
     kind: 'ask',
     act: ({ host }: Owner, out: Outbox) => {
       leader.replica.transfer(cluster.followers[0]!.member, out)
-      for (const key of ['a', 'b']) host.decide([[key.repeat(2 << 20), 1]], committed => { told.push(`${key} ${committed}`) }, out)
+      for (const key of ['a', 'b']) {
+        host.decide([[key.repeat(2 << 20), 1]], committed => {
+          told.push(`${key} ${committed}`)
+        }, out)
+      }
       told.push('end')
     }
   } as Message)
@@ -357,7 +411,12 @@ t.test('a new leader whose disk is full takes decisions when there is room', asy
   await cluster.run(5000)
   const next = cluster.followers[0]!
   next.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
-  leader.tell({ kind: 'ask', act: (_owner: Owner, out: Outbox) => { leader.replica.transfer(next.member, out) } } as Message)
+  leader.tell({
+    kind: 'ask',
+    act: (_owner: Owner, out: Outbox) => {
+      leader.replica.transfer(next.member, out)
+    }
+  } as Message)
   await cluster.until(() => next.log.refusal === 'full', 'its first entry does not fit')
   next.disk.fault = undefined
   await cluster.until(() => next.log.refusal === undefined, 'there is room')
@@ -376,7 +435,10 @@ t.test('the only member answers reads with a full disk, if its owner wants to le
   await cluster.even()
   node.disk.capacity = node.disk.usedBytes
   sum.add(node, 'a'.repeat(100_000), 1)
-  await cluster.until(() => node.log.refusal === 'full' && sum.events.at(-1) === `led ${node.replica.term}`, 'it leads again')
+  await cluster.until(
+    () => node.log.refusal === 'full' && sum.events.at(-1) === `led ${node.replica.term}`,
+    'it leads again'
+  )
   const read = sum.read(node)
   sum.add(node, 'a', 1)
   await cluster.run(100)
@@ -415,7 +477,8 @@ t.test('a replica alone whose sync fails goes on with what its disk holds', asyn
   const { cluster } = sum
   const node = await sum.deciding()
   let fails = 1
-  node.disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') && fails-- > 0 ? 'EIO' : undefined
+  node.disk.fault = (operation, path) =>
+    operation === 'sync' && path.endsWith('.log') && fails-- > 0 ? 'EIO' : undefined
   for (let i = 0; i < 5; i++) {
     sum.add(node, 'a', 1)
     await cluster.run(20)

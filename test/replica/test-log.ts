@@ -8,7 +8,10 @@ import type { Decisions } from '../../src/replica/state-machine.ts'
 import type { Outbox } from '../../src/runtime/actor.ts'
 
 /** A read is a decision without entries. */
-interface Decision<Entry> { readonly entries: readonly Entry[], readonly decided: Decided }
+interface Decision<Entry> {
+  readonly entries: readonly Entry[]
+  readonly decided: Decided
+}
 
 export class TestLog<Entry, Machine extends StateMachine<Entry>> implements Decisions<Entry> {
   pending: Array<Decision<Entry>> = []
@@ -23,8 +26,12 @@ export class TestLog<Entry, Machine extends StateMachine<Entry>> implements Deci
     this.replica = make()
   }
 
-  decide (entries: readonly Entry[], decided: Decided): void { this.pending.push({ entries, decided }) }
-  read (decided: Decided): void { this.pending.push({ entries: [], decided }) }
+  decide (entries: readonly Entry[], decided: Decided): void {
+    this.pending.push({ entries, decided })
+  }
+  read (decided: Decided): void {
+    this.pending.push({ entries: [], decided })
+  }
 
   apply (entries: readonly Entry[]): void {
     for (const entry of entries) {

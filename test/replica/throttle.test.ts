@@ -23,7 +23,11 @@ t.test('who was away for long gets so many bytes a second from the files, while 
     for (let i = 0; i < 10; i++) {
       cluster.propose(1)
       await cluster.run(100)
-      t.same([leader!.replica.highWatermark, live.log.durableEndOffset], [leader!.log.logEndOffset, leader!.log.logEndOffset], 'it is on both disks')
+      t.same(
+        [leader!.replica.highWatermark, live.log.durableEndOffset],
+        [leader!.log.logEndOffset, leader!.log.logEndOffset],
+        'it is on both disks'
+      )
     }
     // What was under way before, and a message of 4 KiB.
     t.ok(behind.log.bytes - from <= second * 10_000 + 6_000, `${behind.log.bytes - from} bytes after ${second} s`)

@@ -9,7 +9,10 @@ import { buildBatch, readRecords } from '../../src/record/records.ts'
 import type { Actor, Outbox } from '../../src/runtime/actor.ts'
 import { Cluster, type ClusterOptions, type Node, type Parts } from './kit.ts'
 
-interface Value { readonly offset: number, readonly text: string }
+interface Value {
+  readonly offset: number
+  readonly text: string
+}
 
 export class Values implements DerivedState {
   values: Value[] = []
@@ -20,8 +23,12 @@ export class Values implements DerivedState {
     this.values.push({ offset: baseOffsetOf(batch, 0), text: textOf(record!.value!) })
   }
 
-  snapshot (below = Infinity): Uint8Array { return encode(this.values.filter(({ offset }) => offset < below)) }
-  restore (bytes: Uint8Array): void { this.values = decode<Value[]>(bytes) }
+  snapshot (below = Infinity): Uint8Array {
+    return encode(this.values.filter(({ offset }) => offset < below))
+  }
+  restore (bytes: Uint8Array): void {
+    this.values = decode<Value[]>(bytes)
+  }
 }
 
 /** What is after the first dot fills the batch up. */
@@ -29,8 +36,16 @@ function textOf (bytes: Uint8Array): string {
   return Buffer.from(bytes).toString().split('.')[0]!
 }
 
-interface Propose extends Message { readonly kind: 'propose', readonly text: string, readonly bytes: number, readonly records: number }
-interface Act extends Message { readonly kind: 'act', readonly act: (replica: Replica, out: Outbox) => void }
+interface Propose extends Message {
+  readonly kind: 'propose'
+  readonly text: string
+  readonly bytes: number
+  readonly records: number
+}
+interface Act extends Message {
+  readonly kind: 'act'
+  readonly act: (replica: Replica, out: Outbox) => void
+}
 const upkeep: Message = { kind: 'upkeep' }
 
 class ValuesOwner implements Actor, ReplicaOwner {
@@ -49,7 +64,9 @@ class ValuesOwner implements Actor, ReplicaOwner {
     replica.own(this)
   }
 
-  started (out: Outbox): void { this.#replica.start(out) }
+  started (out: Outbox): void {
+    this.#replica.start(out)
+  }
 
   receive (message: Message, out: Outbox, now: number): void {
     const { log } = this.#replica
@@ -67,14 +84,21 @@ class ValuesOwner implements Actor, ReplicaOwner {
   }
 
   appended (): void {}
-  truncated (end: Offset): void { this.#state.values = this.#state.values.filter(({ offset }) => offset < end) }
+  truncated (end: Offset): void {
+    this.#state.values = this.#state.values.filter(({ offset }) => offset < end)
+  }
 
-  async close (): Promise<void> { await this.#replica.close(this.#replica.log.pendingBytes === 0) }
+  async close (): Promise<void> {
+    await this.#replica.close(this.#replica.log.pendingBytes === 0)
+  }
 
   #propose ({ text, bytes, records }: Propose, out: Outbox): void {
     if (!this.#replica.canAppend) return
     const offset = this.#replica.log.logEndOffset
-    this.#replica.append(buildBatch({ records: Array.from({ length: records }, () => ({ value: `${text}.`.padEnd(bytes, '.') })) }), out)
+    this.#replica.append(
+      buildBatch({ records: Array.from({ length: records }, () => ({ value: `${text}.`.padEnd(bytes, '.') })) }),
+      out
+    )
     this.#state.values.push({ offset, text })
   }
 
@@ -82,7 +106,9 @@ class ValuesOwner implements Actor, ReplicaOwner {
     const { log, state } = this.#replica
     this.#upkeepSet = this.#written = false
     log.maintain(now, out)
-    if (log.durableEndOffset === log.logEndOffset && log.refusal === undefined) log.checkpoint(out, { offset: log.logEndOffset, bytes: state.snapshot() })
+    if (log.durableEndOffset === log.logEndOffset && log.refusal === undefined) {
+      log.checkpoint(out, { offset: log.logEndOffset, bytes: state.snapshot() })
+    }
   }
 }
 
@@ -98,12 +124,16 @@ export class ValuesCluster extends Cluster<Values> {
   }
 
   watch ({ self, role, term, highWatermark }: Replica, { values }: Values): void {
-    if (role === 'leader' && (this.#leaders.get(term) ?? self) !== self) this.problems.push(`${self} leads term ${term}, as ${this.#leaders.get(term)} does`)
+    if (role === 'leader' && (this.#leaders.get(term) ?? self) !== self) {
+      this.problems.push(`${self} leads term ${term}, as ${this.#leaders.get(term)} does`)
+    }
     if (role === 'leader') this.#leaders.set(term, self)
     for (const { offset, text } of values) {
       if (offset >= highWatermark) continue
       const known = this.committed.get(offset)
-      if (known !== undefined && known !== text) this.problems.push(`${self} calls ${text} committed at ${offset}, which is ${known}`)
+      if (known !== undefined && known !== text) {
+        this.problems.push(`${self} calls ${text} committed at ${offset}, which is ${known}`)
+      }
       this.committed.set(offset, text)
     }
   }
@@ -124,7 +154,9 @@ export class ValuesCluster extends Cluster<Values> {
     node.tell({ kind: 'act', act })
   }
 
-  texts (node: Node<Values>): string[] { return node.state.values.map(({ text }) => text) }
+  texts (node: Node<Values>): string[] {
+    return node.state.values.map(({ text }) => text)
+  }
 
   /** What is wrong now; nothing, if all is well. Every committed value is in every log that reaches so far. */
   check (): string[] {

@@ -19,15 +19,29 @@ const controllerId = 3 as ActorId
 
 async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async () => {}) {
   const scheduler = new VirtualScheduler()
-  const disk = new FaultyDisk({ chance: seededChance(1), schedule: (delayMs, work) => { scheduler.later(delayMs, work) }, delayMs: () => 1 })
+  const disk = new FaultyDisk({
+    chance: seededChance(1),
+    schedule: (delayMs, work) => {
+      scheduler.later(delayMs, work)
+    },
+    delayMs: () => 1
+  })
   const system = new ActorSystem({ scheduler })
   const answers: Array<Record<string, unknown>> = []
   const metadata = new MetadataState([])
   metadata.apply({ kind: 'topic-created', name: 'g', id: 'g' as TopicId, partitions: 1, replicas: 1, config: {} })
   const controller = { isCurrent: true }
   const started = [
-    system.start(votesId, async () => new Votes(await HardStateStore.open(disk, '/data/meta'), async () => await spendReserve(disk), controllerId)),
-    system.start(askerId, async () => ({ receive: message => { answers.push(message as unknown as Record<string, unknown>) } })),
+    system.start(
+      votesId,
+      async () =>
+        new Votes(await HardStateStore.open(disk, '/data/meta'), async () => await spendReserve(disk), controllerId)
+    ),
+    system.start(askerId, async () => ({
+      receive: message => {
+        answers.push(message as unknown as Record<string, unknown>)
+      }
+    })),
     system.start(controllerId, async () => ({
       receive: (message, out) => tellDeleted(message as CheckTopics, metadata, done => done(controller.isCurrent, out))
     }))
@@ -40,8 +54,12 @@ async function setUp (spendReserve: (disk: FaultyDisk) => Promise<void> = async 
     answers,
     controller,
     save: (correlation: number, term: number, vote: number, group = 'g-0') =>
-      system.tell(votesId, { kind: 'save-vote', replyTo: askerId, correlation, group, term, vote } as unknown as Message),
-    read: (correlation: number, group = 'g-0') => system.tell(votesId, { kind: 'read-vote', replyTo: askerId, correlation, group } as unknown as Message),
+      system.tell(
+        votesId,
+        { kind: 'save-vote', replyTo: askerId, correlation, group, term, vote } as unknown as Message
+      ),
+    read: (correlation: number, group = 'g-0') =>
+      system.tell(votesId, { kind: 'read-vote', replyTo: askerId, correlation, group } as unknown as Message),
     /** What the next process finds. */
     found: async (group = 'g-0') => {
       const opening = HardStateStore.open(disk.crash(), '/data/meta')
@@ -92,7 +110,9 @@ t.test('a disk that fails is told of, and works again', async t => {
 })
 
 t.test('on a full disk the reserve makes room', async t => {
-  const { scheduler, disk, answers, save, found } = await setUp(async disk => { disk.capacity = Infinity })
+  const { scheduler, disk, answers, save, found } = await setUp(async disk => {
+    disk.capacity = Infinity
+  })
   disk.capacity = disk.usedBytes
   save(1, 1, 1)
   await scheduler.advance(30)
@@ -102,7 +122,9 @@ t.test('on a full disk the reserve makes room', async t => {
 
 t.test('what is tried again on a full disk never undoes what came after it', async t => {
   let spent = (): void => {}
-  const reserve = new Promise<void>(resolve => { spent = resolve })
+  const reserve = new Promise<void>(resolve => {
+    spent = resolve
+  })
   const { scheduler, disk, answers, save, found } = await setUp(async () => await reserve)
   disk.capacity = disk.usedBytes
   save(1, 5, 1)

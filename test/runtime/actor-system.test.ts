@@ -34,7 +34,12 @@ class Probe implements Actor {
   }
 }
 
-interface Setup { system: ActorSystem, scheduler: VirtualScheduler, events: RuntimeEvent[], start: (n: number, probe: Probe) => Promise<Probe> }
+interface Setup {
+  system: ActorSystem
+  scheduler: VirtualScheduler
+  events: RuntimeEvent[]
+  start: (n: number, probe: Probe) => Promise<Probe>
+}
 
 function setup (options: ActorSystemOptions = {}): Setup {
   const scheduler = new VirtualScheduler()
@@ -65,12 +70,15 @@ t.test('order per sender and receiver is kept, and receive is never entered twic
   const { system, start } = setup()
   let depth = 0
   const receiver = await start(2, new Probe())
-  await start(1, new Probe((_message, out) => {
-    t.equal(++depth, 1)
-    for (let i = 0; i < 5; i++) out.tell(id(2), { kind: `m${i}` })
-    t.equal(receiver.seen.length, 0, 'told messages wait until receive has returned')
-    depth--
-  }))
+  await start(
+    1,
+    new Probe((_message, out) => {
+      t.equal(++depth, 1)
+      for (let i = 0; i < 5; i++) out.tell(id(2), { kind: `m${i}` })
+      t.equal(receiver.seen.length, 0, 'told messages wait until receive has returned')
+      depth--
+    })
+  )
   system.tell(id(1), { kind: 'go' })
   t.same(receiver.kinds(), ['m0', 'm1', 'm2', 'm3', 'm4'])
 })
@@ -91,9 +99,12 @@ t.test('an ask is answered, and its deadline then means nothing', async t => {
   const { system, scheduler, start } = setup()
   await start(2, new Probe(echo))
   let correlation = 0
-  const asker = await start(1, new Probe((message, out) => {
-    if (message.kind === 'go') correlation = out.ask(id(2), { kind: 'ping' }, 100)
-  }))
+  const asker = await start(
+    1,
+    new Probe((message, out) => {
+      if (message.kind === 'go') correlation = out.ask(id(2), { kind: 'ping' }, 100)
+    })
+  )
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(1000)
   t.same(asker.seen, [{ kind: 'go' }, { kind: 'pong', correlation }])
@@ -102,14 +113,24 @@ t.test('an ask is answered, and its deadline then means nothing', async t => {
 
 t.test('an ask without an answer ends at its deadline, and a later answer is dropped', async t => {
   const { system, scheduler, start } = setup()
-  const slow = await start(2, new Probe((message, out) => {
-    if (message.kind === 'ping') out.timer(200, { kind: 'answer', replyTo: message.replyTo, correlation: message.correlation } as Message)
-    if (message.kind === 'answer') out.tell(message.replyTo, { kind: 'pong', correlation: message.correlation } as Message)
-  }))
+  const slow = await start(
+    2,
+    new Probe((message, out) => {
+      if (message.kind === 'ping') {
+        out.timer(200, { kind: 'answer', replyTo: message.replyTo, correlation: message.correlation } as Message)
+      }
+      if (message.kind === 'answer') {
+        out.tell(message.replyTo, { kind: 'pong', correlation: message.correlation } as Message)
+      }
+    })
+  )
   let correlation = 0
-  const asker = await start(1, new Probe((message, out) => {
-    if (message.kind === 'go') correlation = out.ask(id(2), { kind: 'ping' }, 100)
-  }))
+  const asker = await start(
+    1,
+    new Probe((message, out) => {
+      if (message.kind === 'go') correlation = out.ask(id(2), { kind: 'ping' }, 100)
+    })
+  )
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(99)
   t.equal(asker.seen.length, 1)
@@ -122,7 +143,9 @@ t.test('an ask without an answer ends at its deadline, and a later answer is dro
 
 t.test('an actor asks with other correlations than its earlier incarnations did, on this thread and on another', async t => {
   const placement = new Placement()
-  const [here, there] = [0, 1].map(thread => setup({ thread: thread as ThreadIndex, placement, limits: { restartFirstMs: 20 } })) as [Setup, Setup]
+  const [here, there] = [0, 1].map(thread =>
+    setup({ thread: thread as ThreadIndex, placement, limits: { restartFirstMs: 20 } })
+  ) as [Setup, Setup]
   const asked: number[] = []
   const asker = new Probe((message, out) => {
     if (message.kind === 'ask') asked.push(out.ask(id(2), { kind: 'ping' }, 100), out.ask(id(2), { kind: 'ping' }, 100))
@@ -157,13 +180,21 @@ t.test('a correlation does not come again while its request is open', async t =>
 
 t.test('requests to nobody, to a starting and to a stopped actor are answered', async t => {
   const { system, scheduler, start } = setup()
-  const asker = await start(1, new Probe((message, out) => {
-    if (message.kind === 'go') out.tell(message.to, { kind: 'ping', replyTo: out.self, correlation: message.to } as Message)
-  }))
+  const asker = await start(
+    1,
+    new Probe((message, out) => {
+      if (message.kind === 'go') {
+        out.tell(message.to, { kind: 'ping', replyTo: out.self, correlation: message.to } as Message)
+      }
+    })
+  )
   const go = (to: number): void => system.tell(id(1), { kind: 'go', to } as Message)
   go(50)
   let ready = (_actor: Actor): void => {}
-  const started = system.start(id(51), async () => await new Promise<Actor>(resolve => { ready = resolve }))
+  const started = system.start(id(51), async () =>
+    await new Promise<Actor>(resolve => {
+      ready = resolve
+    }))
   go(51)
   ready(new Probe(echo))
   await started
@@ -183,10 +214,13 @@ t.test('a full mailbox refuses requests and takes replies', async t => {
   const { system, start } = setup({ limits: { mailboxRequestsMax: 4, mailboxMax: 16 } })
   const answers = await start(3, new Probe())
   const busy = await start(2, new Probe())
-  await start(1, new Probe((_message, out) => {
-    for (let i = 0; i < 6; i++) out.tell(id(2), { kind: 'ping', replyTo: id(3), correlation: i } as Message)
-    out.tell(id(2), { kind: 'pong', correlation: 99 } as Message)
-  }))
+  await start(
+    1,
+    new Probe((_message, out) => {
+      for (let i = 0; i < 6; i++) out.tell(id(2), { kind: 'ping', replyTo: id(3), correlation: i } as Message)
+      out.tell(id(2), { kind: 'pong', correlation: 99 } as Message)
+    })
+  )
   system.tell(id(1), { kind: 'go' })
   t.equal(busy.seen.length, 5)
   t.same(answers.seen, [4, 5].map(correlation => ({ kind: 'undeliverable', correlation, reason: 'mailbox-full' })))
@@ -194,14 +228,17 @@ t.test('a full mailbox refuses requests and takes replies', async t => {
 
 t.test('timers fire in order, can be cancelled, and are never early', async t => {
   const { system, scheduler, start } = setup()
-  const probe = await start(1, new Probe((message, out) => {
-    if (message.kind !== 'go') return
-    out.timer(30, { kind: 'thirty' })
-    const cancelled = out.timer(20, { kind: 'twenty' })
-    out.timer(10, { kind: 'ten' })
-    out.cancel(cancelled)
-    out.cancel(cancelled)
-  }))
+  const probe = await start(
+    1,
+    new Probe((message, out) => {
+      if (message.kind !== 'go') return
+      out.timer(30, { kind: 'thirty' })
+      const cancelled = out.timer(20, { kind: 'twenty' })
+      out.timer(10, { kind: 'ten' })
+      out.cancel(cancelled)
+      out.cancel(cancelled)
+    })
+  )
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(9)
   t.same(probe.kinds(), ['go'])
@@ -216,7 +253,8 @@ t.test('turn-end comes once a turn, after all messages, and to the network actor
   const order: string[] = []
   const ask = (name: string) => (message: Message, out: Outbox): void => {
     order.push(`${name} ${message.kind}`)
-    if (message.kind === 'turn-end') { if (name === 'partition') out.tell(id(0), { kind: 'answer' }) } else out.turnEnd()
+    if (message.kind === 'turn-end') { if (name === 'partition') out.tell(id(0), { kind: 'answer' }) }
+    else out.turnEnd()
   }
   await start(0, new Probe(ask('network')))
   await start(1, new Probe(ask('partition')))
@@ -228,12 +266,23 @@ t.test('turn-end comes once a turn, after all messages, and to the network actor
   t.same(order, ['network a', 'partition b', 'partition c', 'partition turn-end', 'network answer', 'network turn-end'])
 })
 
-t.test('an actor that asks for every turn\'s end keeps neither the network actor nor the turn from ending', async t => {
+t.test("an actor that asks for every turn's end keeps neither the network actor nor the turn from ending", async t => {
   const { system, scheduler, start } = setup({ limits: { turnEndRoundsMax: 4 } })
   let ends = 0
   let flushes = 0
-  await start(0, new Probe((message, out) => { if (message.kind === 'turn-end') flushes++; else out.turnEnd() }))
-  await start(1, new Probe((_message, out) => { if (ends++ < 9) out.turnEnd() }))
+  await start(
+    0,
+    new Probe((message, out) => {
+      if (message.kind === 'turn-end') flushes++
+      else out.turnEnd()
+    })
+  )
+  await start(
+    1,
+    new Probe((_message, out) => {
+      if (ends++ < 9) out.turnEnd()
+    })
+  )
   system.tell(id(0), { kind: 'a' })
   system.tell(id(1), { kind: 'b' })
   const turns = system.stats().turns
@@ -244,12 +293,21 @@ t.test('an actor that asks for every turn\'s end keeps neither the network actor
 t.test('effects run after receive, and what they post comes back', async t => {
   const { system, start } = setup()
   const order: string[] = []
-  await start(1, new Probe((message, out) => {
-    order.push(message.kind)
-    if (message.kind !== 'go') return
-    out.effect({ run: post => { order.push('effect'); post({ kind: 'done' }); order.push('posted') } })
-    order.push('receive ends')
-  }))
+  await start(
+    1,
+    new Probe((message, out) => {
+      order.push(message.kind)
+      if (message.kind !== 'go') return
+      out.effect({
+        run: post => {
+          order.push('effect')
+          post({ kind: 'done' })
+          order.push('posted')
+        }
+      })
+      order.push('receive ends')
+    })
+  )
   system.tell(id(1), { kind: 'go' })
   t.same(order, ['go', 'receive ends', 'effect', 'posted', 'done'])
 })
@@ -263,7 +321,13 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
     contexts.push(context.life)
     const probe = new Probe((message, out) => {
       if (message.kind === 'timed') out.timer(5, { kind: 'forgotten' })
-      if (message.kind === 'write') out.effect({ run: post => { latePost = post } })
+      if (message.kind === 'write') {
+        out.effect({
+          run: post => {
+            latePost = post
+          }
+        })
+      }
       if (message.kind === 'boom') throw new Error('boom')
       echo(message, out)
     })
@@ -272,9 +336,12 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
   })
   const neighbour = await start(3, new Probe())
   const asked: number[] = []
-  const asker = await start(1, new Probe((message, out) => {
-    if (message.kind === 'ask') asked.push(out.ask(id(2), { kind: message.what }, 10_000))
-  }))
+  const asker = await start(
+    1,
+    new Probe((message, out) => {
+      if (message.kind === 'ask') asked.push(out.ask(id(2), { kind: message.what }, 10_000))
+    })
+  )
   const ask = (what: string): void => system.tell(id(1), { kind: 'ask', what } as Message)
   const answers = (): Message[] => asker.seen.filter(message => message.kind !== 'ask')
   system.tell(id(2), { kind: 'timed' })
@@ -283,7 +350,11 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
   ask('parked')
   t.same(answers(), [])
   system.tell(id(2), { kind: 'boom' })
-  t.same(answers(), asked.map(correlation => ({ kind: 'undeliverable', correlation, reason: 'restarting' })), 'who waited is told at once')
+  t.same(
+    answers(),
+    asked.map(correlation => ({ kind: 'undeliverable', correlation, reason: 'restarting' })),
+    'who waited is told at once'
+  )
   ask('ping')
   t.same(answers()[2], { kind: 'undeliverable', correlation: asked[2], reason: 'restarting' })
   system.tell(id(3), { kind: 'hello' })
@@ -303,8 +374,12 @@ t.test('an actor that throws comes back; its callers are told; its neighbours ke
 })
 
 t.test('back-off grows, is bounded, and ends', async t => {
-  const { system, scheduler, events } = setup({ limits: { restartFirstMs: 10, restartMsMax: 40, restartAttemptsMax: 4 } })
-  const started = system.start(id(1), async () => { throw new Error('no disk') })
+  const { system, scheduler, events } = setup({
+    limits: { restartFirstMs: 10, restartMsMax: 40, restartAttemptsMax: 4 }
+  })
+  const started = system.start(id(1), async () => {
+    throw new Error('no disk')
+  })
   started.catch(() => {})
   await scheduler.advance(1000)
   await t.rejects(started, { message: 'no disk' })
@@ -326,9 +401,16 @@ t.test('started runs before the first receive, and stop closes once', async t =>
   const { system, scheduler } = setup()
   const order: string[] = []
   await system.start(id(1), async () => ({
-    started: out => { order.push('started'); out.timer(10, { kind: 'tick' }) },
-    receive: message => { order.push(message.kind) },
-    close: async () => { order.push('close') }
+    started: out => {
+      order.push('started')
+      out.timer(10, { kind: 'tick' })
+    },
+    receive: message => {
+      order.push(message.kind)
+    },
+    close: async () => {
+      order.push('close')
+    }
   }))
   await scheduler.advance(10)
   await system.close()
@@ -342,7 +424,15 @@ t.test('a restart waits for a close that is late, and somebody hears of it', asy
   let lives = 0
   await system.start(id(1), async () => {
     lives++
-    return { receive: () => { throw new Error('boom') }, close: async () => await new Promise<void>(resolve => { closeEnds = resolve }) }
+    return {
+      receive: () => {
+        throw new Error('boom')
+      },
+      close: async () =>
+        await new Promise<void>(resolve => {
+          closeEnds = resolve
+        })
+    }
   })
   system.tell(id(1), { kind: 'go' })
   await scheduler.advance(1000)
@@ -360,12 +450,20 @@ t.test('a stop waits for a factory that still runs, and closes what it made', as
   const { system } = setup()
   let made = (_actor: Actor): void => {}
   const order: string[] = []
-  const started = system.start(id(1), async () => await new Promise<Actor>(resolve => { made = resolve }))
+  const started = system.start(id(1), async () =>
+    await new Promise<Actor>(resolve => {
+      made = resolve
+    }))
   started.catch(() => order.push('start refused'))
   const stopped = system.stop(id(1)).then(() => order.push('stopped'))
   await new Promise(resolve => setImmediate(resolve))
   t.same(order, ['start refused'])
-  made({ receive: () => {}, close: async () => { order.push('closed') } })
+  made({
+    receive: () => {},
+    close: async () => {
+      order.push('closed')
+    }
+  })
   await stopped
   t.same(order, ['start refused', 'closed', 'stopped'])
   await system.close()

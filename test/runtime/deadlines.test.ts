@@ -14,7 +14,9 @@ class Timers {
     ask: () => 0,
     timer: delayMs => this.delays.push(delayMs),
     tick: () => 0,
-    cancel: timer => { this.cancelled.push(timer) },
+    cancel: timer => {
+      this.cancelled.push(timer)
+    },
     turnEnd: () => {},
     effect: () => {}
   }
@@ -104,7 +106,9 @@ t.test('many deadlines share one timer, and pass in their order', t => {
   const passed: string[] = []
   for (let now = 0; now <= 100; now += 10) {
     deadlines.fired(now)
-    for (let deadline = deadlines.take(now); deadline !== undefined; deadline = deadlines.take(now)) passed.push(deadline.key)
+    for (let deadline = deadlines.take(now); deadline !== undefined; deadline = deadlines.take(now)) {
+      passed.push(deadline.key)
+    }
     deadlines.arm(out, now)
   }
   t.same(passed, ['50', '20', '70', '90'])

@@ -15,8 +15,13 @@ function setup (onRing: () => void = () => {}, wait = waitMs): { words: Int32Arr
 t.test('a sleeper is woken once by any number of rings', async t => {
   let rings = 0
   let heard = (): void => {}
-  const { words, bell } = setup(() => { rings++; heard() })
-  const ring = new Promise<void>(resolve => { heard = resolve })
+  const { words, bell } = setup(() => {
+    rings++
+    heard()
+  })
+  const ring = new Promise<void>(resolve => {
+    heard = resolve
+  })
   t.ok(bell.sleep(() => false))
   t.equal(words[sleepingWord], 1)
   ringDoorbell(words)
@@ -35,7 +40,10 @@ t.test('work that came just before is seen instead of sleeping', async t => {
 
 t.test('a ring between saying so and waiting ends the sleep at once', async t => {
   const { words, bell } = setup()
-  t.notOk(bell.sleep(() => { ringDoorbell(words); return false }))
+  t.notOk(bell.sleep(() => {
+    ringDoorbell(words)
+    return false
+  }))
 })
 
 t.test('one waiter serves many sleeps, whether or not they were rung', async t => {
@@ -46,14 +54,18 @@ t.test('one waiter serves many sleeps, whether or not they were rung', async t =
     t.ok(bell.sleep(() => false) || i === 0)
     bell.awake()
     t.ok(bell.sleep(() => false))
-    const ring = new Promise<void>(resolve => { heard = resolve })
+    const ring = new Promise<void>(resolve => {
+      heard = resolve
+    })
     ringDoorbell(words)
     await ring
   }
 })
 
 t.test('a wait without a ring is bounded', async () => {
-  await new Promise<void>(resolve => { setup(resolve, 5).bell.sleep(() => false) })
+  await new Promise<void>(resolve => {
+    setup(resolve, 5).bell.sleep(() => false)
+  })
 })
 
 t.test('after close nothing is heard', async t => {

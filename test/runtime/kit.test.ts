@@ -24,12 +24,13 @@ class Sample implements Actor {
         out.effect({ run: post => post({ kind: 'written' }) })
         out.turnEnd()
         break
-      case 'written': out.ask(peer, { kind: 'question' }, 50)
+      case 'written':
+        out.ask(peer, { kind: 'question' }, 50)
     }
   }
 }
 
-t.test('an actor without a system: messages, timers, effects and the turn\'s end', async t => {
+t.test("an actor without a system: messages, timers, effects and the turn's end", async t => {
   const kit = new ActorKit(new Sample())
   t.same(kit.start().told, [])
   const outs = kit.advance(30)

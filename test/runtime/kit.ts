@@ -4,9 +4,18 @@ import type { ActorId } from '../../src/base/domain/ids.ts'
 import { nextTick } from '../../src/runtime/timers.ts'
 import { turnEnd, type Actor, type Outbox, type TimerId } from '../../src/runtime/actor.ts'
 
-export interface Told { readonly to: ActorId, readonly message: Message }
-export interface Asked extends Told { readonly deadlineMs: number }
-export interface Timed { readonly timer: TimerId, readonly at: number, readonly message: Message }
+export interface Told {
+  readonly to: ActorId
+  readonly message: Message
+}
+export interface Asked extends Told {
+  readonly deadlineMs: number
+}
+export interface Timed {
+  readonly timer: TimerId
+  readonly at: number
+  readonly message: Message
+}
 
 /** What one message made an actor do. */
 export class KitOutbox implements Outbox {
@@ -118,7 +127,9 @@ export class ActorKit<M extends Message = Message> {
   /** Runs the effects of an outbox and feeds what they post at once. Later posts are fed when they come. */
   run (out: KitOutbox): KitOutbox[] {
     const outs: KitOutbox[] = []
-    const post: Post = (message: Message) => { outs.push(this.feed(message as M)) }
+    const post: Post = (message: Message) => {
+      outs.push(this.feed(message as M))
+    }
     for (const effect of out.effects) effect.run(post)
     return outs
   }

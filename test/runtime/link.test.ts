@@ -15,7 +15,11 @@ const asker = 1 as ActorId
 const giver = 2 as ActorId
 const messageBytesMax = 10_000
 
-interface Ask extends Message { readonly correlation: number, readonly replyTo: ActorId, readonly wanted: number }
+interface Ask extends Message {
+  readonly correlation: number
+  readonly replyTo: ActorId
+  readonly wanted: number
+}
 
 t.test('a message that is too large crosses to no other thread: who asked is told, and nobody crashes', async t => {
   const placement = new Placement(createPlacement(16))
@@ -26,19 +30,33 @@ t.test('a message that is too large crosses to no other thread: who asked is tol
     placement,
     words: words[thread],
     limits: { messageBytesMax },
-    links: [{ thread: 1 - thread as ThreadIndex, outgoing: thread === 0 ? there : back, incoming: thread === 0 ? back : there, peer: words[1 - thread as 0 | 1] }]
+    links: [{
+      thread: 1 - thread as ThreadIndex,
+      outgoing: thread === 0 ? there : back,
+      incoming: thread === 0 ? back : there,
+      peer: words[1 - thread as 0 | 1]
+    }]
   })
   const systems = [systemOf(0), systemOf(1)] as const
   t.teardown(async () => await Promise.all(systems.map(async system => await system.close())))
   const answers: unknown[] = []
-  const hear: Actor = { receive: message => { answers.push([message.kind, (message as Ask).correlation, (message as Message & { reason?: string }).reason]) } }
+  const hear: Actor = {
+    receive: message => {
+      answers.push([message.kind, (message as Ask).correlation, (message as Message & { reason?: string }).reason])
+    }
+  }
   const give: Actor<Ask> = {
-    receive: ({ correlation, replyTo, wanted }, out) => out.tell(replyTo, { kind: 'given', correlation, bytes: new Uint8Array(wanted) } as Message)
+    receive: ({ correlation, replyTo, wanted }, out) =>
+      out.tell(replyTo, { kind: 'given', correlation, bytes: new Uint8Array(wanted) } as Message)
   }
   await systems[0].start(asker, async () => hear)
   await systems[1].start(giver, async () => give as Actor)
   const ask = (correlation: number, bytes: number, wanted: number): void => {
-    systems[0].ask(giver, { kind: 'give', correlation, replyTo: asker, bytes: new Uint8Array(bytes), wanted } as Message as Ask, 20_000)
+    systems[0].ask(
+      giver,
+      { kind: 'give', correlation, replyTo: asker, bytes: new Uint8Array(bytes), wanted } as Message as Ask,
+      20_000
+    )
   }
   const answered = async (count: number): Promise<void> => await until(() => answers.length >= count)
   ask(1, messageBytesMax, 0)

@@ -21,11 +21,17 @@ class Thread {
     this.receive()
   }
 
-  get sleeps (): boolean { return this.#words[sleepingWord] === 1 }
-  sleep (): void { this.#words[sleepingWord] = 1 }
+  get sleeps (): boolean {
+    return this.#words[sleepingWord] === 1
+  }
+  sleep (): void {
+    this.#words[sleepingWord] = 1
+  }
 
   send (to: number, numbers: readonly number[]): void {
-    for (const number of numbers) this.links.get(to as ThreadIndex)!.send(7 as ActorId, { kind: 'number', number } as Message, false)
+    for (const number of numbers) {
+      this.links.get(to as ThreadIndex)!.send(7 as ActorId, { kind: 'number', number } as Message, false)
+    }
   }
 
   receive (meanwhile = () => {}): number {
@@ -106,7 +112,8 @@ t.test('frames that wait for room go on when there is some, though nothing more 
 
 t.test('a sender is woken for room, though it was given too little just before it went to sleep', async t => {
   const { a, b } = threeThreads()
-  const send = (bytes: number): boolean => a.links.get(1 as ThreadIndex)!.send(7 as ActorId, { kind: 'bytes', bytes: new Uint8Array(bytes) } as Message, false)
+  const send = (bytes: number): boolean =>
+    a.links.get(1 as ThreadIndex)!.send(7 as ActorId, { kind: 'bytes', bytes: new Uint8Array(bytes) } as Message, false)
   // So far that the large message has to wrap.
   for (let i = 0; i < 3; i++) send(990)
   send(200)

@@ -6,7 +6,9 @@ import { ActorState } from '../../src/runtime/placement.ts'
 import type { ActorSpec, Placer, Program } from '../../src/runtime/program.ts'
 import { VirtualScheduler } from './virtual-scheduler.ts'
 
-interface RecorderSpec extends ActorSpec { readonly note: string }
+interface RecorderSpec extends ActorSpec {
+  readonly note: string
+}
 
 t.test('a whole program on one thread under virtual time', async t => {
   const order: string[] = []
@@ -18,14 +20,27 @@ t.test('a whole program on one thread under virtual time', async t => {
       placers.push(placer)
       return {
         factories: {
-          network: async () => ({ receive: () => {}, close: async () => { order.push('network closes') } }),
+          network: async () => ({
+            receive: () => {},
+            close: async () => {
+              order.push('network closes')
+            }
+          }),
           recorder: async (spec: RecorderSpec) => ({
-            started: out => { out.timer(60_000, { kind: 'minute' }) },
-            receive: (message: Message) => { order.push(`${spec.note} ${message.kind}`) }
+            started: out => {
+              out.timer(60_000, { kind: 'minute' })
+            },
+            receive: (message: Message) => {
+              order.push(`${spec.note} ${message.kind}`)
+            }
           })
         },
-        drain: async () => { order.push('drain') },
-        close: async () => { order.push('close') }
+        drain: async () => {
+          order.push('drain')
+        },
+        close: async () => {
+          order.push('close')
+        }
       }
     }
   }
@@ -46,7 +61,9 @@ t.test('a whole program on one thread under virtual time', async t => {
 })
 
 /** Actors that have so many rounds to do each when the date is moved, under virtual time. */
-async function withWork (rounds: readonly number[]): Promise<{ scheduler: VirtualScheduler, runtime: LocalRuntime, left: number[] }> {
+async function withWork (
+  rounds: readonly number[]
+): Promise<{ scheduler: VirtualScheduler, runtime: LocalRuntime, left: number[] }> {
   const left = [...rounds]
   const program: Program = {
     codecs: [],
@@ -55,7 +72,9 @@ async function withWork (rounds: readonly number[]): Promise<{ scheduler: Virtua
         idler: async () => ({ receive: () => {} }),
         // A round of one is work for the next, which has had its own turn already.
         worker: async ({ index }: ActorSpec & { index: number }) => ({
-          receive: () => { left[index]!++ },
+          receive: () => {
+            left[index]!++
+          },
           followDate: out => {
             if (left[index] === 0) return false
             left[index]!--
@@ -75,7 +94,9 @@ async function withWork (rounds: readonly number[]): Promise<{ scheduler: Virtua
 t.test('a date is followed when a whole round of actors had nothing to do', async t => {
   const { scheduler, runtime, left } = await withWork([0, 2, 3])
   let isDone = false
-  const done = runtime.followDate().then(() => { isDone = true })
+  const done = runtime.followDate().then(() => {
+    isDone = true
+  })
   await scheduler.settle()
   t.notOk(isDone)
   await scheduler.advance(20)
@@ -87,7 +108,9 @@ t.test('a date is followed when a whole round of actors had nothing to do', asyn
 
 t.test('who waits for actors that never come to an end is told so', async t => {
   const { scheduler, runtime } = await withWork([Infinity])
-  const told = t.rejects(runtime.followDate(), { message: /has the new date, but has not done all that is due by it after 60 s/ })
+  const told = t.rejects(runtime.followDate(), {
+    message: /has the new date, but has not done all that is due by it after 60 s/
+  })
   scheduler.now += 60_000
   await scheduler.advance(10)
   await told

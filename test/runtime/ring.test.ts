@@ -32,7 +32,10 @@ t.test('frames come out as they went in, and only after publishing', async t => 
       assert(!reader.next(), 'not yet visible')
       assert(writer.publish() && !writer.publish(), 'published once')
       assert(reader.next() && reader.tag === i, 'visible')
-      assert(Buffer.compare(reader.memory.bytes.subarray(reader.offset, reader.offset + reader.length), bytes) === 0, 'same bytes')
+      assert(
+        Buffer.compare(reader.memory.bytes.subarray(reader.offset, reader.offset + reader.length), bytes) === 0,
+        'same bytes'
+      )
       reader.release()
     }
     t.pass(`from ${first}`)
@@ -100,52 +103,63 @@ t.test('a reservation that is given up leaves no trace', async t => {
 
 t.test('property: any mix of writing, publishing, reading and releasing equals a plain queue', async t => {
   const step = fc.oneof(
-    { weight: 4, arbitrary: fc.record({ do: fc.constant('write' as const), length: fc.integer({ min: 0, max: capacity / 2 - 8 }) }) },
+    {
+      weight: 4,
+      arbitrary: fc.record({
+        do: fc.constant('write' as const),
+        length: fc.integer({ min: 0, max: capacity / 2 - 8 })
+      })
+    },
     { weight: 4, arbitrary: fc.record({ do: fc.constant('write' as const), length: fc.integer({ min: 0, max: 40 }) }) },
     { weight: 2, arbitrary: fc.record({ do: fc.constant('publish' as const), length: fc.constant(0) }) },
     { weight: 4, arbitrary: fc.record({ do: fc.constant('read' as const), length: fc.constant(0) }) },
     { weight: 2, arbitrary: fc.record({ do: fc.constant('release' as const), length: fc.constant(0) }) }
   )
-  t.doesNotThrow(() => fc.assert(fc.property(fc.constantFrom(...firstSequences), fc.array(step, { maxLength: 200 }), (first, steps) => {
-    const shared = createRing(capacity, first)
-    const writer = new RingWriter(shared)
-    const reader = new RingReader(shared)
-    const hidden: Uint8Array[] = []
-    const visible: Uint8Array[] = []
-    const held: { at: number, length: number, bytes: Uint8Array }[] = []
-    let tag = 0
-    let expectedTag = 0
-    for (const { do: what, length } of steps) {
-      if (what === 'write') {
-        const bytes = fill(length, tag)
-        const offset = writer.reserve(length)
-        if (offset < 0) {
-          // It may only refuse when what is in it, with padding and a wrap, could be in the way.
-          if (hidden.length + visible.length + held.length === 0) return false
-          continue
+  t.doesNotThrow(() =>
+    fc.assert(
+      fc.property(fc.constantFrom(...firstSequences), fc.array(step, { maxLength: 200 }), (first, steps) => {
+        const shared = createRing(capacity, first)
+        const writer = new RingWriter(shared)
+        const reader = new RingReader(shared)
+        const hidden: Uint8Array[] = []
+        const visible: Uint8Array[] = []
+        const held: { at: number, length: number, bytes: Uint8Array }[] = []
+        let tag = 0
+        let expectedTag = 0
+        for (const { do: what, length } of steps) {
+          if (what === 'write') {
+            const bytes = fill(length, tag)
+            const offset = writer.reserve(length)
+            if (offset < 0) {
+              // It may only refuse when what is in it, with padding and a wrap, could be in the way.
+              if (hidden.length + visible.length + held.length === 0) return false
+              continue
+            }
+            writer.memory.bytes.set(bytes, offset)
+            writer.commit(tag++)
+            hidden.push(bytes)
+          } else if (what === 'publish') {
+            writer.publish()
+            visible.push(...hidden.splice(0))
+          } else if (what === 'read') {
+            const expected = visible.shift()
+            if (reader.hasNext() !== (expected !== undefined)) return false
+            if (reader.next() !== (expected !== undefined)) return false
+            if (expected === undefined) continue
+            if (reader.tag !== expectedTag++ || reader.length !== expected.length) return false
+            held.push({ at: reader.offset, length: reader.length, bytes: expected })
+          } else {
+            reader.release()
+            held.length = 0
+          }
+          // Whatever was read stays in place until it is released, however much is written meanwhile.
+          for (const { at, length, bytes } of held) {
+            if (Buffer.compare(reader.memory.bytes.subarray(at, at + length), bytes) !== 0) return false
+          }
         }
-        writer.memory.bytes.set(bytes, offset)
-        writer.commit(tag++)
-        hidden.push(bytes)
-      } else if (what === 'publish') {
-        writer.publish()
-        visible.push(...hidden.splice(0))
-      } else if (what === 'read') {
-        const expected = visible.shift()
-        if (reader.hasNext() !== (expected !== undefined)) return false
-        if (reader.next() !== (expected !== undefined)) return false
-        if (expected === undefined) continue
-        if (reader.tag !== expectedTag++ || reader.length !== expected.length) return false
-        held.push({ at: reader.offset, length: reader.length, bytes: expected })
-      } else {
-        reader.release()
-        held.length = 0
-      }
-      // Whatever was read stays in place until it is released, however much is written meanwhile.
-      for (const { at, length, bytes } of held) {
-        if (Buffer.compare(reader.memory.bytes.subarray(at, at + length), bytes) !== 0) return false
-      }
-    }
-    return true
-  }), { numRuns: 300 }))
+        return true
+      }),
+      { numRuns: 300 }
+    )
+  )
 })

@@ -14,7 +14,9 @@ t.test('what nobody holds is collected, at once', async t => {
 
 t.test('a thread rests for the first time when it has hardly worked for five seconds on end', async t => {
   let rests = 0
-  const rest = new FirstRest(() => { rests++ })
+  const rest = new FirstRest(() => {
+    rests++
+  })
   for (let i = 0; i < 4; i++) rest.passed(1000, 0.01)
   rest.passed(1000, 0.3)
   for (let i = 0; i < 4; i++) rest.passed(1000, 0.04)

@@ -58,51 +58,58 @@ t.test('property: open requests against a map', async t => {
     correlation: fc.oneof(fc.integer({ min: 0, max: 12 }), fc.constantFrom(2 ** 31, 2 ** 32 - 1, 65_536)),
     deadline: fc.integer({ min: 0, max: 40 })
   })
-  t.doesNotThrow(() => fc.assert(fc.property(fc.array(step, { maxLength: 300 }), steps => {
-    const asks = new Asks(16)
-    const placement = new Placement(new SharedArrayBuffer(64))
-    const model = new Map<string, { target: number, version: number, thread: number, deadline: number }>()
-    const late = new Set<string>()
-    for (const { do: what, asker, correlation, deadline } of steps) {
-      const key = `${asker}/${correlation}`
-      const ended: string[] = []
-      const end = (asker: ActorId, correlation: number): void => { ended.push(`${asker}/${correlation}`) }
-      let expected: string[] = []
-      const target = deadline % 4
-      if (what === 'open') {
-        if (model.has(key)) continue
-        const place = placement.set(id(target), target as never, ActorState.running)
-        const opened = asks.open(id(asker), correlation, id(target), place, deadline)
-        if (opened !== (model.size < 16)) return false
-        if (!opened) continue
-        model.set(key, { target, version: versionOf(place), thread: target, deadline })
-        late.delete(key)
-      } else if (what === 'settle') {
-        if (asks.settle(id(asker), correlation) !== model.delete(key)) return false
-      } else {
-        const version = versionOf(placement.lookup(id(target)))
-        const matches = what === 'expire'
-          ? (ask: { deadline: number }) => ask.deadline <= deadline / 4
-          : what === 'crash'
-            ? (ask: { target: number, version: number }) => ask.target === target && ask.version < version
-            : (ask: { thread: number }) => ask.thread === target
-        expected = [...model].filter(([, ask]) => matches(ask as never)).map(([key]) => key)
-        for (const key of expected) {
-          model.delete(key)
-          late.add(key)
+  t.doesNotThrow(() =>
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 300 }), steps => {
+        const asks = new Asks(16)
+        const placement = new Placement(new SharedArrayBuffer(64))
+        const model = new Map<string, { target: number, version: number, thread: number, deadline: number }>()
+        const late = new Set<string>()
+        for (const { do: what, asker, correlation, deadline } of steps) {
+          const key = `${asker}/${correlation}`
+          const ended: string[] = []
+          const end = (asker: ActorId, correlation: number): void => {
+            ended.push(`${asker}/${correlation}`)
+          }
+          let expected: string[] = []
+          const target = deadline % 4
+          if (what === 'open') {
+            if (model.has(key)) continue
+            const place = placement.set(id(target), target as never, ActorState.running)
+            const opened = asks.open(id(asker), correlation, id(target), place, deadline)
+            if (opened !== (model.size < 16)) return false
+            if (!opened) continue
+            model.set(key, { target, version: versionOf(place), thread: target, deadline })
+            late.delete(key)
+          } else if (what === 'settle') {
+            if (asks.settle(id(asker), correlation) !== model.delete(key)) return false
+          } else {
+            const version = versionOf(placement.lookup(id(target)))
+            const matches = what === 'expire'
+              ? (ask: { deadline: number }) => ask.deadline <= deadline / 4
+              : what === 'crash'
+              ? (ask: { target: number, version: number }) => ask.target === target && ask.version < version
+              : (ask: { thread: number }) => ask.thread === target
+            expected = [...model].filter(([, ask]) => matches(ask as never)).map(([key]) => key)
+            for (const key of expected) {
+              model.delete(key)
+              late.add(key)
+            }
+            if (what === 'expire') asks.expire(deadline / 4, end)
+            else if (what === 'crash') asks.endTarget(id(target), version, end)
+            else asks.endThread(target, end)
+          }
+          if (ended.sort().join() !== expected.sort().join()) return false
+          if (asks.count !== model.size) return false
+          if (asks.awaits(id(asker), correlation) !== (model.has(key) || late.has(key))) return false
+          if (asks.next > Math.min(Infinity, ...[...model.values()].map(ask => ask.deadline))) return false
+          if (what === 'expire' && asks.next <= deadline / 4) return false
         }
-        if (what === 'expire') asks.expire(deadline / 4, end)
-        else if (what === 'crash') asks.endTarget(id(target), version, end)
-        else asks.endThread(target, end)
-      }
-      if (ended.sort().join() !== expected.sort().join()) return false
-      if (asks.count !== model.size) return false
-      if (asks.awaits(id(asker), correlation) !== (model.has(key) || late.has(key))) return false
-      if (asks.next > Math.min(Infinity, ...[...model.values()].map(ask => ask.deadline))) return false
-      if (what === 'expire' && asks.next <= deadline / 4) return false
-    }
-    return true
-  }), { numRuns: 500 }))
+        return true
+      }),
+      { numRuns: 500 }
+    )
+  )
 })
 
 t.test('an asker with two open requests of one correlation is at fault', async t => {
@@ -118,7 +125,9 @@ t.test('ticks of one period fall together, whenever they were asked for', async 
 t.test('a timer that fired or was cancelled cancels no other that got its slot', async t => {
   const timers = new Timers<string>(2)
   const fired: string[] = []
-  const deliver = (owner: string, message: { kind: string }): void => { fired.push(`${owner} ${message.kind}`) }
+  const deliver = (owner: string, message: { kind: string }): void => {
+    fired.push(`${owner} ${message.kind}`)
+  }
   const first = timers.add('a', 10, { kind: 'first' })
   timers.fire(10, deliver)
   const second = timers.add('a', 20, { kind: 'second' })

@@ -18,16 +18,36 @@ interface Task {
 /** Everything from a moment to thousands of years, and mostly near the edges of slots. */
 const distance = fc.oneof(
   fc.integer({ min: 0, max: 600 }),
-  fc.tuple(fc.constantFrom(0, 8, 9, 16, 17, 24, 25, 32, 33, 41, 45), fc.integer({ min: -3, max: 3 })).map(([bits, more]) => 2 ** bits + more),
+  fc.tuple(fc.constantFrom(0, 8, 9, 16, 17, 24, 25, 32, 33, 41, 45), fc.integer({ min: -3, max: 3 })).map((
+    [bits, more]
+  ) => 2 ** bits + more),
   fc.integer({ min: 0, max: 60 * day })
 )
 const max = fc.constantFrom(1, 2, 7, 10_000)
 const step = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ do: fc.constant('insert' as const), in: distance, isPast: fc.integer({ min: 0, max: 9 }).map(n => n === 0) }) },
+  {
+    weight: 6,
+    arbitrary: fc.record({
+      do: fc.constant('insert' as const),
+      in: distance,
+      isPast: fc.integer({ min: 0, max: 9 }).map(n => n === 0)
+    })
+  },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('cancel' as const), index: fc.nat(100) }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('cancel again' as const), index: fc.nat(100) }) },
-  { weight: 4, arbitrary: fc.record({ do: fc.constant('advance' as const), by: distance, max, isWhole: fc.boolean() }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('advance' as const), by: distance.map(ms => -ms), max, isWhole: fc.boolean() }) }
+  {
+    weight: 4,
+    arbitrary: fc.record({ do: fc.constant('advance' as const), by: distance, max, isWhole: fc.boolean() })
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constant('advance' as const),
+      by: distance.map(ms => -ms),
+      max,
+      isWhole: fc.boolean()
+    })
+  }
 )
 
 type Row = [owner: number, row: number]
@@ -39,54 +59,67 @@ function advance (wheel: TimingWheel, now: number, max: number, callsMax = Infin
   do {
     if (++calls > 50_000) throw new Error('it never ends')
     const before = visited.length
-    wheel.advance(now, (owner, row) => { visited.push([owner, row]) }, max)
+    wheel.advance(now, (owner, row) => {
+      visited.push([owner, row])
+    }, max)
     if (visited.length - before > max) throw new Error('too many at a time')
   } while (calls < callsMax && wheel.nextDue <= now)
   return visited
 }
 
 t.test('property: all is handed out once, when it is due and in that order', async t => {
-  t.doesNotThrow(() => fc.assert(fc.property(fc.array(step, { maxLength: 200 }), steps => {
-    let now = start
-    /** Up to here all was handed out. */
-    let doneMs = now
-    const wheel = new TimingWheel(now)
-    let tasks: Task[] = []
-    const gone: Task[] = []
-    let row = 0
-    for (const one of steps) {
-      if (one.do === 'insert') {
-        const due = one.isPast ? now - one.in : now + one.in
-        const owner = row % 3
-        tasks.push({ owner, row, due, handle: wheel.insert(owner, row, due), isLate: due <= now })
-        row++
-      } else if (one.do === 'cancel' && tasks.length > 0) {
-        const [task] = tasks.splice(one.index % tasks.length, 1) as [Task]
-        if (wheel.cancel(task.handle, task.owner, task.row + 1) || !wheel.cancel(task.handle, task.owner, task.row)) return false
-        gone.push(task)
-      } else if (one.do === 'cancel again' && gone.length > 0) {
-        const { handle, owner, row } = gone[one.index % gone.length]!
-        if (wheel.cancel(handle, owner, row)) return false
-      } else if (one.do === 'advance') {
-        now += one.by
-        doneMs = Math.min(doneMs, now)
-        const visited = advance(wheel, now, one.max, one.isWhole ? Infinity : 1).map(([owner, row]) => tasks.find(task => task.row === row && task.owner === owner))
-        if (new Set(visited).size !== visited.length || visited.some(task => task === undefined || task.due > now)) return false
-        const times = visited.filter(task => !task!.isLate).map(task => Math.max(task!.due, doneMs))
-        if (times.some((due, index) => index > 0 && due < times[index - 1]!)) return false
-        tasks = tasks.filter(task => !visited.includes(task))
-        gone.push(...visited as Task[])
-        if (one.isWhole) {
-          if (tasks.some(({ due }) => due <= now)) return false
-          doneMs = now
+  t.doesNotThrow(() =>
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 200 }), steps => {
+        let now = start
+        /** Up to here all was handed out. */
+        let doneMs = now
+        const wheel = new TimingWheel(now)
+        let tasks: Task[] = []
+        const gone: Task[] = []
+        let row = 0
+        for (const one of steps) {
+          if (one.do === 'insert') {
+            const due = one.isPast ? now - one.in : now + one.in
+            const owner = row % 3
+            tasks.push({ owner, row, due, handle: wheel.insert(owner, row, due), isLate: due <= now })
+            row++
+          } else if (one.do === 'cancel' && tasks.length > 0) {
+            const [task] = tasks.splice(one.index % tasks.length, 1) as [Task]
+            if (
+              wheel.cancel(task.handle, task.owner, task.row + 1) || !wheel.cancel(task.handle, task.owner, task.row)
+            ) return false
+            gone.push(task)
+          } else if (one.do === 'cancel again' && gone.length > 0) {
+            const { handle, owner, row } = gone[one.index % gone.length]!
+            if (wheel.cancel(handle, owner, row)) return false
+          } else if (one.do === 'advance') {
+            now += one.by
+            doneMs = Math.min(doneMs, now)
+            const visited = advance(wheel, now, one.max, one.isWhole ? Infinity : 1).map(([owner, row]) =>
+              tasks.find(task => task.row === row && task.owner === owner)
+            )
+            if (
+              new Set(visited).size !== visited.length || visited.some(task => task === undefined || task.due > now)
+            ) return false
+            const times = visited.filter(task => !task!.isLate).map(task => Math.max(task!.due, doneMs))
+            if (times.some((due, index) => index > 0 && due < times[index - 1]!)) return false
+            tasks = tasks.filter(task => !visited.includes(task))
+            gone.push(...visited as Task[])
+            if (one.isWhole) {
+              if (tasks.some(({ due }) => due <= now)) return false
+              doneMs = now
+            }
+          }
+          if (wheel.count !== tasks.length) return false
+          if (wheel.nextDue > Math.min(...tasks.map(({ due }) => Math.max(due, now)))) return false
+          if (tasks.length === 0 && wheel.nextDue !== Infinity) return false
         }
-      }
-      if (wheel.count !== tasks.length) return false
-      if (wheel.nextDue > Math.min(...tasks.map(({ due }) => Math.max(due, now)))) return false
-      if (tasks.length === 0 && wheel.nextDue !== Infinity) return false
-    }
-    return true
-  }), { numRuns: 1000 }))
+        return true
+      }),
+      { numRuns: 1000 }
+    )
+  )
 })
 
 t.test('what is due when it is inserted comes with the next advance, and not with the present one', async t => {
@@ -117,7 +150,9 @@ t.test('a slot with many entries is in place before it begins', async t => {
   let calls = 0
   // Each call takes a millisecond of this clock.
   for (let now = start; wheel.count > 0; now = Math.max(now + 1, wheel.nextDue)) {
-    wheel.advance(now, (_owner, row) => { lateMs = Math.max(lateMs, now - due[row]!) }, max)
+    wheel.advance(now, (_owner, row) => {
+      lateMs = Math.max(lateMs, now - due[row]!)
+    }, max)
     if (++calls > 3 * count) throw new Error('it never ends')
   }
   t.equal(lateMs, 0)
@@ -129,7 +164,9 @@ t.test('memory grows with the entries, and is given back with the last one', asy
   const handles = Array.from({ length: 100_000 }, (_, row) => wheel.insert(65_535, 4_294_967_295 - row, start + row))
   t.match(wheel.stats, { tasks: 100_000, tickMs: 1, slots: 2560 })
   t.ok(wheel.stats.bytes > 100_000 * 16)
-  for (const [row, handle] of handles.entries()) if (row % 2 === 1 && !wheel.cancel(handle, 65_535, 4_294_967_295 - row)) t.fail(`row ${row}`)
+  for (const [row, handle] of handles.entries()) {
+    if (row % 2 === 1 && !wheel.cancel(handle, 65_535, 4_294_967_295 - row)) t.fail(`row ${row}`)
+  }
   t.equal(advance(wheel, start + day, 10_000).length, 50_000)
   t.equal(wheel.stats.bytes, bytes)
   t.notOk(wheel.cancel(handles.at(-1)!, 65_535, 4_294_867_296), 'a handle from before')

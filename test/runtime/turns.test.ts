@@ -15,14 +15,20 @@ class Loop implements Scheduler {
   later (delayMs: number, callback: () => void): () => void {
     const timer = { at: this.ms + delayMs, callback }
     this.timers.push(timer)
-    return () => { this.timers = this.timers.filter(other => other !== timer) }
+    return () => {
+      this.timers = this.timers.filter(other => other !== timer)
+    }
   }
 }
 
 function setup (): { loop: Loop, turns: Turns, runs: () => number } {
   const loop = new Loop()
   let runs = 0
-  const turns: Turns = new Turns(loop, 1, () => { runs++ }, () => { turns.begin() })
+  const turns: Turns = new Turns(loop, 1, () => {
+    runs++
+  }, () => {
+    turns.begin()
+  })
   return { loop, turns, runs: () => runs }
 }
 

@@ -2,7 +2,11 @@
 import type { Clock } from '../../src/base/clock.ts'
 import type { Scheduler } from '../../src/runtime/scheduler.ts'
 
-interface Planned { readonly at: number, readonly order: number, readonly callback: () => void }
+interface Planned {
+  readonly at: number
+  readonly order: number
+  readonly callback: () => void
+}
 
 const callbacksMax = 100_000
 
@@ -20,7 +24,9 @@ export class VirtualScheduler implements Scheduler {
   later (delayMs: number, callback: () => void): () => void {
     const planned = { at: this.now + delayMs, order: this.#order++, callback }
     this.#planned.push(planned)
-    return () => { this.#planned = this.#planned.filter(other => other !== planned) }
+    return () => {
+      this.#planned = this.#planned.filter(other => other !== planned)
+    }
   }
 
   /** Calls back again and again, until the returned function is called. */

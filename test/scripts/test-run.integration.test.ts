@@ -15,10 +15,16 @@ t.test('waits for ever', async t => {
 `
 const limits = { fileMsMax: 600_000, runMsMax: 3_600_000 }
 
-interface Run extends RunResult { readonly lines: readonly string[] }
+interface Run extends RunResult {
+  readonly lines: readonly string[]
+}
 
 /** Runs files in their order, one after the other. @param onLine  hears each printed line, without folder and time */
-async function run (t: Test, files: Readonly<Record<string, string>>, onLine: (line: string) => void = () => {}): Promise<Run> {
+async function run (
+  t: Test,
+  files: Readonly<Record<string, string>>,
+  onLine: (line: string) => void = () => {}
+): Promise<Run> {
   const folder = t.testdir(files)
   const lines: string[] = []
   const print = (text: string): void => {
@@ -34,20 +40,26 @@ async function run (t: Test, files: Readonly<Record<string, string>>, onLine: (l
 function passTime (t: Test, ms: number): (line: string) => void {
   mock.timers.enable({ apis: ['setTimeout'] })
   t.teardown(() => mock.timers.reset())
-  return line => { if (/^skip|timeout!/.test(line)) mock.timers.tick(ms) }
+  return line => {
+    if (/^skip|timeout!/.test(line)) mock.timers.tick(ms)
+  }
 }
 
 t.test('counts assertions, prints each failure in full, and takes a file that proves nothing for failed', async t => {
   const { passed, failed, lines } = await run(t, {
-    'inner.ts': "import t from 'tap'\nt.test('outer', async t => { t.test('inner', async t => { t.equal(1, 2, 'the same'); t.ok(true) }) })\n",
+    'inner.ts':
+      "import t from 'tap'\nt.test('outer', async t => { t.test('inner', async t => { t.equal(1, 2, 'the same'); t.ok(true) }) })\n",
     'throws.ts': "import t from 'tap'\nt.test('breaks', async () => { throw new Error('broken') })\nt.skip('later')\n",
     'exits.ts': "import t from 'tap'\nt.ok(true)\nprocess.exit(3)\n",
     'empty.ts': ''
   })
   t.match({ passed, failed }, { passed: 2, failed: 4 })
   t.match(lines, [
-    /^not ok {2}inner.ts > outer > inner > the same\n[^]*-2\n +\+1\n/, 'not ok  inner.ts',
-    /^not ok {2}throws.ts > breaks > broken\n/, /^skip {4}throws.ts > later/, 'not ok  throws.ts',
+    /^not ok {2}inner.ts > outer > inner > the same\n[^]*-2\n +\+1\n/,
+    'not ok  inner.ts',
+    /^not ok {2}throws.ts > breaks > broken\n/,
+    /^skip {4}throws.ts > later/,
+    'not ok  throws.ts',
     'not ok  exits.ts  ended with 3',
     'not ok  empty.ts  ran no test'
   ])
@@ -55,7 +67,8 @@ t.test('counts assertions, prints each failure in full, and takes a file that pr
 
 t.test('files that share a process are reported one by one, and each has a root test of its own', async t => {
   const files = {
-    'first.ts': "import t from 'tap'\nt.teardown(() => { globalThis.ended = true })\nt.test('a', async t => t.ok(true))\n",
+    'first.ts':
+      "import t from 'tap'\nt.teardown(() => { globalThis.ended = true })\nt.test('a', async t => t.ok(true))\n",
     'second.ts': "import t from 'tap'\nt.ok(globalThis.ended)\nt.equal(1, 2, 'the same')\n",
     'throws.ts': "throw new Error('broken')\n",
     'empty.ts': '',
@@ -71,10 +84,13 @@ t.test('files that share a process are reported one by one, and each has a root 
   t.match({ passed, failed }, { passed: 2, failed: 4 })
   t.match(lines, [
     'ok      first.ts',
-    /^not ok {2}second.ts > the same\n/, 'not ok  second.ts',
-    /^not ok {2}throws.ts > broken\n/, 'not ok  throws.ts',
+    /^not ok {2}second.ts > the same\n/,
+    'not ok  second.ts',
+    /^not ok {2}throws.ts > broken\n/,
+    'not ok  throws.ts',
     'not ok  empty.ts  ran no test',
-    'not ok  dies.ts  ended with SIGKILL', 'not finished  last.ts'
+    'not ok  dies.ts  ended with SIGKILL',
+    'not finished  last.ts'
   ])
   t.ok(cpuSeconds.get(paths[0]!)! > 0)
 })
@@ -82,11 +98,22 @@ t.test('files that share a process are reported one by one, and each has a root 
 t.test('a file that reaches its limit is cut, with the test under way, and the next one runs', async t => {
   const { passed, failed, lines } = await run(t, { 'hangs.ts': hangs, 'a.ts': passes }, passTime(t, limits.fileMsMax))
   t.match({ passed, failed }, { passed: 2, failed: 1 })
-  t.match(lines.slice(1), [/^not ok {2}hangs.ts > waits for ever > timeout!/, 'not ok  hangs.ts  cut: it reached the limit of 10 minutes for one file', 'ok      a.ts'])
+  t.match(lines.slice(1), [
+    /^not ok {2}hangs.ts > waits for ever > timeout!/,
+    'not ok  hangs.ts  cut: it reached the limit of 10 minutes for one file',
+    'ok      a.ts'
+  ])
 })
 
 t.test('a run that reaches its limit says what was cut, as one failure', async t => {
-  const { passed, failed, lines } = await run(t, { 'hangs.ts': hangs, 'a.ts': passes, 'b.ts': passes }, passTime(t, limits.runMsMax))
+  const { passed, failed, lines } = await run(
+    t,
+    { 'hangs.ts': hangs, 'a.ts': passes, 'b.ts': passes },
+    passTime(t, limits.runMsMax)
+  )
   t.match({ passed, failed }, { passed: 0, failed: 1 })
-  t.match(lines.slice(1), ['stopped hangs.ts', 'CUT: the run reached its limit of 60 minutes; stopped: hangs.ts; not run: 2 of 3 files'])
+  t.match(lines.slice(1), [
+    'stopped hangs.ts',
+    'CUT: the run reached its limit of 60 minutes; stopped: hangs.ts; not run: 2 of 3 files'
+  ])
 })

@@ -23,9 +23,9 @@ export interface Server {
 
 /** What the client does with what comes. */
 export interface ClientSide {
-  received (bytes: Uint8Array): void
+  received(bytes: Uint8Array): void
   /** Called once, unless the client itself closes. */
-  closed (): void
+  closed(): void
 }
 
 export class ClientNetwork {
@@ -78,7 +78,13 @@ class Way {
   #lastAtMs = 0
   closed = false
 
-  constructor (net: ClientNetwork, server: Server, name: string, life: () => Life | undefined, deliver: (bytes: Uint8Array | null) => void) {
+  constructor (
+    net: ClientNetwork,
+    server: Server,
+    name: string,
+    life: () => Life | undefined,
+    deliver: (bytes: Uint8Array | null) => void
+  ) {
     this.#net = net
     this.#server = server
     this.#name = name
@@ -148,7 +154,9 @@ export class ClientConnection {
       if (bytes === null) this.#socket?.destroy()
       else this.#socket?.deliver(bytes)
     })
-    this.#down = new Way(net, server, 'answer', () => undefined, bytes => { if (!this.#closed && bytes !== null) this.#side.received(bytes) })
+    this.#down = new Way(net, server, 'answer', () => undefined, bytes => {
+      if (!this.#closed && bytes !== null) this.#side.received(bytes)
+    })
     net.world.plan(net.latency(), 'connect', undefined, () => this.#connect())
   }
 
@@ -283,7 +291,7 @@ export class ServerSocket implements ClientSocket {
   uncork (): void {
     const pieces = this.#corked
     this.#corked = undefined
-    if (pieces !== undefined && !this.destroyed) for (const piece of pieces) this.#connection.answer(piece)
+    if (pieces !== undefined && !this.destroyed) { for (const piece of pieces) this.#connection.answer(piece) }
   }
 
   pause (): void {
@@ -311,7 +319,9 @@ export class ServerSocket implements ClientSocket {
     if (this.destroyed) return
     this.destroyed = true
     this.#connection.serverClosed()
-    this.#world.plan(0, 'socket-closed', this.#life, () => { for (const listener of this.#onClose) listener() })
+    this.#world.plan(0, 'socket-closed', this.#life, () => {
+      for (const listener of this.#onClose) listener()
+    })
   }
 
   on (event: string, listener: (error: Error) => void): this {

@@ -32,7 +32,9 @@ export class DiskFaults {
     const stallMs = operation === 'sync' ? this.stallMs : 0
     if (stallMs > 0) this.#world.note('disk-stalled', this.#broker, () => path)
     const delayMs = ms * (0.5 + this.#chance.next()) * this.slowness + stallMs
-    if (this.slowness > 1 || stallMs > 0) this.delayedUntilMs = Math.max(this.delayedUntilMs, this.#world.nowMs + delayMs)
+    if (this.slowness > 1 || stallMs > 0) {
+      this.delayedUntilMs = Math.max(this.delayedUntilMs, this.#world.nowMs + delayMs)
+    }
     return delayMs
   }
 

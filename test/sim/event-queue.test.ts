@@ -5,7 +5,10 @@ import { EventQueue, Planned } from './event-queue.ts'
 t.test('events come by time, and in the order in which they were planned', async t => {
   const chance = seededChance(1)
   const queue = new EventQueue()
-  const planned = Array.from({ length: 5000 }, (_, order) => new Planned(Math.floor(chance.next() * 500), order, 'x', undefined, () => {}))
+  const planned = Array.from(
+    { length: 5000 },
+    (_, order) => new Planned(Math.floor(chance.next() * 500), order, 'x', undefined, () => {})
+  )
   const expected: Planned[] = []
   for (const event of planned) {
     queue.push(event)

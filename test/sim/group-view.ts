@@ -87,7 +87,8 @@ export class ReplicaView implements Moving {
   }
 
   hasMoved ({ role, term, highWatermark, log }: Replica): boolean {
-    return role !== this.role || term !== this.term || highWatermark !== this.highWatermark || log.durableEndOffset !== this.durableEnd ||
+    return role !== this.role || term !== this.term || highWatermark !== this.highWatermark ||
+      log.durableEndOffset !== this.durableEnd ||
       log.logEndOffset < this.logEnd || log.logStartOffset > this.logEnd || !this.speaks
   }
 
@@ -127,7 +128,9 @@ export class GroupView {
     let newest: ConfigurationEntry | undefined
     for (const replica of this.replicas.values()) {
       for (const entry of replica.configurations) {
-        if ((newest === undefined || entry.offset > newest.offset) && this.#isCommitted(replica, entry.offset)) newest = entry
+        if ((newest === undefined || entry.offset > newest.offset) && this.#isCommitted(replica, entry.offset)) {
+          newest = entry
+        }
       }
     }
     return newest

@@ -74,7 +74,9 @@ export class IdleWeek {
 
   #stopAll (): void {
     const { brokers } = this.#options
-    this.#world.plan(0, 'stop-all', undefined, () => { for (const broker of brokers) broker.stop(() => {}) })
+    this.#world.plan(0, 'stop-all', undefined, () => {
+      for (const broker of brokers) broker.stop(() => {})
+    })
     this.#await('Liveness', 'the brokers do not stop', stopMsMax, () => brokers.every(({ runs }) => !runs))
   }
 
@@ -107,7 +109,9 @@ export class IdleWeek {
     if (shape.transactions !== undefined) errands.push(['a transactional producer', askForIdentity])
     for (const [what, errand, topic] of errands) {
       let isDone = false
-      errand(client(`returner-${this.#visits++}`, topic), brokers[0]!.clock.wallMs(), () => { isDone = true })
+      errand(client(`returner-${this.#visits++}`, topic), brokers[0]!.clock.wallMs(), () => {
+        isDone = true
+      })
       this.#await('ServesAfterIdling', `${when}, ${what} is not served`, serveMsMax, () => isDone)
     }
   }

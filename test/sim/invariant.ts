@@ -19,17 +19,17 @@ export interface Promises {
   /** Leaders have no reason to change, as far as these brokers are concerned; undefined: they may always. */
   readonly isSound: IsSound | undefined
   /** What a broker's clock showed before it was put back a moment ago; -Infinity: it was not. */
-  putBackFromMs (broker: number): number
+  putBackFromMs(broker: number): number
   /** The world's time. */
-  nowMs (): number
+  nowMs(): number
   /** Since when brokers, links and clocks have been free of faults. It is Infinity if they are not now. */
-  soundFromMs (): number
+  soundFromMs(): number
   /** Whether the idle week has passed, after which partitions may have forgotten their producers. */
-  hasAged (): boolean
+  hasAged(): boolean
   /** Whether any disk has failed an operation other than a sync so far. */
-  hasIoFailed (): boolean
+  hasIoFailed(): boolean
   /** Whether a broker's disk has far less space than pending messages need. */
-  isBelowFloor (broker: number): boolean
+  isBelowFloor(broker: number): boolean
   /** The timeout that transactional producers ask for. */
   readonly transactionTimeoutMs: number
   /** The metadata changes between two snapshots. */
@@ -54,81 +54,81 @@ export interface SlotTold {
 
 export interface Invariant {
   /** A run of a broker has opened its log, which holds `replica.entries`. @param before  as it was in the broker's last run */
-  opened? (group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void
+  opened?(group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void
   /** The log that was opened has this snapshot of its owner's state. */
-  restored? (group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
+  restored?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
   /** The leader tells a broker to begin its log anew, with this state. */
-  reset? (group: GroupView, broker: number, state: Uint8Array): void
+  reset?(group: GroupView, broker: number, state: Uint8Array): void
   /** A broker called a term and a vote saved. */
-  voteSaved? (broker: number, group: string, state: HardState): void
+  voteSaved?(broker: number, group: string, state: HardState): void
   /** A run of a broker has read its terms and votes. */
-  votesFound? (broker: number, found: (group: string) => HardState | undefined): void
+  votesFound?(broker: number, found: (group: string) => HardState | undefined): void
   /** `entry` is the end of the log now. Told of those that were there when it was opened, too. */
-  appended? (group: GroupView, replica: ReplicaView, entry: Entry): void
+  appended?(group: GroupView, replica: ReplicaView, entry: Entry): void
   /** Role, term, high watermark or the durable end is another one, or the log is shorter. */
-  moved? (group: GroupView, replica: ReplicaView, before: Moving): void
+  moved?(group: GroupView, replica: ReplicaView, before: Moving): void
   /** What a replica has derived from its log, as it takes the lead, after a cut, and when all is over. */
-  stateSeen? (group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
+  stateSeen?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
   /** A client was given a batch. */
-  read? (group: GroupView, baseOffset: number, crc: number): void
+  read?(group: GroupView, baseOffset: number, crc: number): void
   /** A client was told, after it asked for that, that its batch is committed. */
-  acknowledged? (group: GroupView, batch: Acknowledged): void
+  acknowledged?(group: GroupView, batch: Acknowledged): void
   /** A broker removes its replica's files, and the topic was not deleted. Brokers have the numbers of their members. */
-  removed? (group: GroupView, broker: number): void
+  removed?(group: GroupView, broker: number): void
   /** Something was put into a queue of some broker, which holds so much now; or found no room. */
-  queued? (count: number, fits: boolean): void
+  queued?(count: number, fits: boolean): void
   /** No log has grown for several rounds of retention. @param stateBytes  of a coordinator; else undefined */
-  rested? (group: GroupView, replica: ReplicaView, stateBytes: number | undefined): void
+  rested?(group: GroupView, replica: ReplicaView, stateBytes: number | undefined): void
   /** Nobody has asked anything of the broker for a while. */
-  idle? (broker: number, stats: SystemStats): void
+  idle?(broker: number, stats: SystemStats): void
 
   // ---- what members of consumer groups see
 
   /** It is sent, and may be changed by its answer. */
-  commits? (commit: Commit): void
+  commits?(commit: Commit): void
   /** The coordinator has taken it. */
-  committed? (commit: Commit): void
-  offsetFetched? (fetched: FetchedOffset): void
-  joined? (joined: Joined): void
-  assigned? (assigned: Assigned): void
+  committed?(commit: Commit): void
+  offsetFetched?(fetched: FetchedOffset): void
+  joined?(joined: Joined): void
+  assigned?(assigned: Assigned): void
 
   // ---- pending messages
 
   /** A replica's store has taken in more of its log. @param read  gives the bytes of one of the log's files */
-  folded? (group: GroupView, replica: ReplicaView, store: PendingStore, read: (segment: number) => Uint8Array): void
+  folded?(group: GroupView, replica: ReplicaView, store: PendingStore, read: (segment: number) => Uint8Array): void
   /** A replica has written a file of rows, which is right from `end` on. */
-  rowsSaved? (group: GroupView, replica: ReplicaView, end: number, bytes: Uint8Array): void
-  putAnswered? (answer: PutAnswer): void
+  rowsSaved?(group: GroupView, replica: ReplicaView, end: number, bytes: Uint8Array): void
+  putAnswered?(answer: PutAnswer): void
   /** Somebody has asked to cancel it, and was not answered. */
-  delayedCancels? (message: DelayedMessage): void
-  delayedAnswered? (answer: DelayedAnswer): void
-  delayedEnded? (end: DelayedEnd): void
-  halfDecided? (decided: HalfDecided): void
-  halfEnded? (end: HalfEnd): void
+  delayedCancels?(message: DelayedMessage): void
+  delayedAnswered?(answer: DelayedAnswer): void
+  delayedEnded?(end: DelayedEnd): void
+  halfDecided?(decided: HalfDecided): void
+  halfEnded?(end: HalfEnd): void
 
   // ---- the job queue
 
-  jobsStored? (stored: JobsStored): void
-  ownJobStored? (stored: OwnJobStored): void
+  jobsStored?(stored: JobsStored): void
+  ownJobStored?(stored: OwnJobStored): void
   /** It may be had for longer than it says at first, or shorter. */
-  jobHeld? (held: JobHeld): void
-  tubePaused? (paused: TubePaused): void
-  jobDeleted? (deleted: JobDeleted): void
-  jobsEnded? (ended: JobsEnded): void
+  jobHeld?(held: JobHeld): void
+  tubePaused?(paused: TubePaused): void
+  jobDeleted?(deleted: JobDeleted): void
+  jobsEnded?(ended: JobsEnded): void
 
   // ---- transactions
 
-  identityGiven? (given: IdentityGiven): void
-  producerStopped? (stopped: ProducerStopped): void
+  identityGiven?(given: IdentityGiven): void
+  producerStopped?(stopped: ProducerStopped): void
   /** Who reads only what is committed was given some of it. */
-  transactionRead? (transaction: Transaction): void
+  transactionRead?(transaction: Transaction): void
   /** Its producer was told, or knows. `fate` is what it was before. */
-  transactionDecided? (transaction: Transaction, isCommit: boolean): void
-  stableEndSeen? (seen: StableEndSeen): void
+  transactionDecided?(transaction: Transaction, isCommit: boolean): void
+  stableEndSeen?(seen: StableEndSeen): void
 
   // ---- ordered messages
 
-  slotTold? (told: SlotTold): void
+  slotTold?(told: SlotTold): void
 }
 
 type Hook = keyof Invariant
@@ -136,6 +136,10 @@ type Hook = keyof Invariant
 export type Listeners = { readonly [Name in Hook]-?: ReadonlyArray<Invariant & Required<Pick<Invariant, Name>>> }
 
 export function listenersOf (invariants: readonly Invariant[]): Listeners {
-  const names = new Set(invariants.flatMap(invariant => Object.getOwnPropertyNames(Object.getPrototypeOf(invariant)) as Hook[]))
-  return Object.fromEntries([...names].map(name => [name, invariants.filter(invariant => invariant[name] !== undefined)])) as unknown as Listeners
+  const names = new Set(
+    invariants.flatMap(invariant => Object.getOwnPropertyNames(Object.getPrototypeOf(invariant)) as Hook[])
+  )
+  return Object.fromEntries(
+    [...names].map(name => [name, invariants.filter(invariant => invariant[name] !== undefined)])
+  ) as unknown as Listeners
 }

@@ -18,7 +18,18 @@ import type { Invariant } from './invariant.ts'
 t.setTimeout(400_000)
 
 function entry (base: number, term: number, more: Partial<Entry> = {}): Entry {
-  return { base, end: base + 1, term, crc: base * 31 + term, control: false, producerId: -1, producerEpoch: -1, baseSequence: -1, bytes: 100, ...more }
+  return {
+    base,
+    end: base + 1,
+    term,
+    crc: base * 31 + term,
+    control: false,
+    producerId: -1,
+    producerEpoch: -1,
+    baseSequence: -1,
+    bytes: 100,
+    ...more
+  }
 }
 
 /** A group of three brokers, and what is said of it. */
@@ -34,10 +45,19 @@ class Stage {
   }
 
   replica (broker: number, entries: readonly Entry[], durableEnd = entries.length): ReplicaView {
-    const termAt = (offset: number): number | undefined => this.termsOnDisk[offset] ?? entries.find(({ base }) => base === offset)?.term
-    const log = { logStartOffset: 0, logEndOffset: entries.length, durableEndOffset: durableEnd, termAt } as unknown as Log
+    const termAt = (offset: number): number | undefined =>
+      this.termsOnDisk[offset] ?? entries.find(({ base }) => base === offset)?.term
+    const log = {
+      logStartOffset: 0,
+      logEndOffset: entries.length,
+      durableEndOffset: durableEnd,
+      termAt
+    } as unknown as Log
     const view = new ReplicaView(this.group, broker, log)
-    view.configurations = [{ offset: -1 as Offset, configuration: { voters: [1, 2, 3] as MemberId[], outgoing: [], learners: [] } }]
+    view.configurations = [{
+      offset: -1 as Offset,
+      configuration: { voters: [1, 2, 3] as MemberId[], outgoing: [], learners: [] }
+    }]
     const before = this.group.replicas.get(broker)
     this.group.replicas.set(broker, view)
     for (const one of entries) view.add(one)
@@ -63,7 +83,10 @@ class Stage {
 }
 
 /** Three replicas of which the first leads in term 1 and has committed everything. */
-function committed (entries: readonly Entry[], isSound?: (broker: number) => boolean): { stage: Stage, replicas: ReplicaView[] } {
+function committed (
+  entries: readonly Entry[],
+  isSound?: (broker: number) => boolean
+): { stage: Stage, replicas: ReplicaView[] } {
   const stage = new Stage(isSound)
   const replicas = [1, 2, 3].map(broker => stage.replica(broker, entries))
   stage.move(replicas[0]!, { role: 'leader', term: 1 })
@@ -142,7 +165,10 @@ t.test('committed, and not on the disks of a majority; an older term by counting
   for (const broker of [2, 3]) late.stage.group.replicas.delete(broker)
   late.stage.move(late.replicas[0]!, { highWatermark: 1 })
   late.stage.move(late.replicas[0]!, { highWatermark: 2 })
-  t.notOk(late.stage.said.includes('CommittedIsDurable'), 'a leader that learns late that others had acknowledged what is long committed')
+  t.notOk(
+    late.stage.said.includes('CommittedIsDurable'),
+    'a leader that learns late that others had acknowledged what is long committed'
+  )
   const older = new Stage()
   const [first] = [1, 2, 3].map(broker => older.replica(broker, two))
   older.move(first!, { role: 'leader', term: 2 })
@@ -171,7 +197,8 @@ t.test('a high watermark that goes back', async t => {
 })
 
 t.test('a sequence twice, and one left out', async t => {
-  const batch = (base: number, baseSequence: number): Entry => entry(base, 1, { producerId: 5, producerEpoch: 0, baseSequence })
+  const batch = (base: number, baseSequence: number): Entry =>
+    entry(base, 1, { producerId: 5, producerEpoch: 0, baseSequence })
   t.same(committed([batch(0, 0), batch(1, 1), batch(2, 2)]).stage.said, [])
   t.same(committed([batch(0, 0), batch(1, 1), batch(2, 1)]).stage.said, ['NoDuplicateSequence'])
   t.same(committed([batch(0, 0), batch(1, 2)]).stage.said, ['NoDuplicateSequence'])
@@ -316,18 +343,31 @@ t.test('a vote that a start does not find', async t => {
 /** Of a group whose answers take one millisecond. */
 class Consumers extends Stage {
   commit (offset: number, sentMs: number, more: Partial<Commit> = {}): Commit {
-    const commit = { group: 'g', partition: 0, offset, generation: 1, sentMs, countsFromMs: sentMs + 1, refused: false, ...more }
+    const commit = {
+      group: 'g',
+      partition: 0,
+      offset,
+      generation: 1,
+      sentMs,
+      countsFromMs: sentMs + 1,
+      refused: false,
+      ...more
+    }
     this.tell(invariant => invariant.commits?.(commit))
     return commit
   }
 
   fetches (offset: number, sentMs: number): string[] {
-    this.tell(invariant => invariant.offsetFetched?.({ group: 'g', partition: 0, offset, sentMs, answeredMs: sentMs + 1 }))
+    this.tell(invariant =>
+      invariant.offsetFetched?.({ group: 'g', partition: 0, offset, sentMs, answeredMs: sentMs + 1 })
+    )
     return this.said.splice(0)
   }
 
   joins (memberId: string, more: Partial<Joined> = {}): string[] {
-    this.tell(invariant => invariant.joined?.({ group: 'g', generation: 1, memberId, leader: 'a', members: [], answeredMs: 10, ...more }))
+    this.tell(invariant =>
+      invariant.joined?.({ group: 'g', generation: 1, memberId, leader: 'a', members: [], answeredMs: 10, ...more })
+    )
     return this.said.splice(0)
   }
 }
@@ -376,7 +416,15 @@ t.test('partitions that belong to two members', async t => {
 
 t.test('a generation that is given out twice', async t => {
   const stage = new Consumers()
-  t.same([...stage.joins('b'), ...stage.joins('a', { members: ['a', 'b'] }), ...stage.joins('a', { members: ['a', 'b'] }), ...stage.joins('c', { generation: 2, leader: 'c' })], [])
+  t.same(
+    [
+      ...stage.joins('b'),
+      ...stage.joins('a', { members: ['a', 'b'] }),
+      ...stage.joins('a', { members: ['a', 'b'] }),
+      ...stage.joins('c', { generation: 2, leader: 'c' })
+    ],
+    []
+  )
   t.same(stage.joins('c', { leader: 'c' }), ['MonotonicGeneration'], 'another leader')
   t.same(stage.joins('a', { members: ['a', 'c'] }), ['MonotonicGeneration'], 'other members')
   t.same(stage.joins('d'), ['MonotonicGeneration'], 'the leader does not know this one')
@@ -392,7 +440,10 @@ function hidden (base: number, type: number, write: (entries: EntryWriter) => vo
 
 t.test('pending messages that are written again for nothing', async t => {
   const columns = { due: 1, state: 1, priority: 0, attempts: 0, token: 0, ownId: '' }
-  const carried = Array.from({ length: 3 }, (_, i) => hidden(i + 1, ControlType.carried, entries => entries.carried(0, columns, 0)))
+  const carried = Array.from(
+    { length: 3 },
+    (_, i) => hidden(i + 1, ControlType.carried, entries => entries.carried(0, columns, 0))
+  )
   const { stage } = committed([hidden(0, ControlType.put, entries => entries.put(0, columns, 0)), ...carried])
   t.same(stage.said, ['CarryEnds'])
 })
@@ -401,17 +452,27 @@ t.test('OneOfEachId', async t => {
   const told = (more: object): string[] => {
     const stage = new Stage()
     const put = (id: number, isKnown: boolean, askedMs: number): void =>
-      stage.tell(invariant => invariant.ownJobStored?.({ place: 'p', ownId: 'a x', id, isKnown, askedMs, atMs: askedMs + 5 }))
+      stage.tell(invariant =>
+        invariant.ownJobStored?.({ place: 'p', ownId: 'a x', id, isKnown, askedMs, atMs: askedMs + 5 })
+      )
     put(1, false, 10)
     put(1, true, 20)
-    stage.tell(invariant => invariant.jobDeleted?.({ place: 'p', id: 1, token: 7, isDone: true, askedMs: 30, atMs: 40, ...more }))
+    stage.tell(invariant =>
+      invariant.jobDeleted?.({ place: 'p', id: 1, token: 7, isDone: true, askedMs: 30, atMs: 40, ...more })
+    )
     put(2, false, 32)
     put(2, true, 50)
-    stage.tell(invariant => invariant.jobDeleted?.({ place: 'p', id: 2, token: 8, isDone: true, askedMs: 60, atMs: 70 }))
+    stage.tell(invariant =>
+      invariant.jobDeleted?.({ place: 'p', id: 2, token: 8, isDone: true, askedMs: 60, atMs: 70 })
+    )
     stage.tell(invariant => invariant.jobsEnded?.({ place: 'p' }))
     return stage.said.filter(name => name === 'OneOfEachId')
   }
   t.same(told({}), [])
   t.same(told({ atMs: 15 }), ['OneOfEachId'], 'the second put was told of a job that was deleted before')
-  t.same(told({ askedMs: 39 }), ['OneOfEachId'], 'nobody had asked for the end of the first one when the second was put')
+  t.same(
+    told({ askedMs: 39 }),
+    ['OneOfEachId'],
+    'nobody had asked for the end of the first one when the second was put'
+  )
 })

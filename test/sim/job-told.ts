@@ -53,4 +53,6 @@ export interface JobDeleted {
 }
 
 /** When all is over, and nothing is left in any tube. */
-export interface JobsEnded { readonly place: string }
+export interface JobsEnded {
+  readonly place: string
+}

@@ -22,7 +22,9 @@ export async function fromLoop<T> (work: () => T): Promise<T> {
       const result = work()
       resolve(() => result)
     } catch (error) {
-      resolve(() => { throw error })
+      resolve(() => {
+        throw error
+      })
     }
   })
   return (await promise)()

@@ -78,7 +78,9 @@ export class Nemesis {
       let kind = kinds[i < kinds.length ? i : Math.floor(chance.next() * kinds.length)]!
       if (kind.once === true && i >= kinds.length) kind = lossless[Math.floor(chance.next() * lossless.length)]!
       // More losses than are allowed become faults of another kind.
-      if (kind.losesUnsynced === true && lossesLeft-- <= 0) kind = lossless[Math.floor(chance.next() * lossless.length)]!
+      if (kind.losesUnsynced === true && lossesLeft-- <= 0) {
+        kind = lossless[Math.floor(chance.next() * lossless.length)]!
+      }
       const broker = brokers[Math.floor(chance.next() * brokers.length)]!
       const lastsMs = Math.min(kind.lastsMs, faultMsMax) * chance.next() ** 2
       world.plan((withinMs - lastsMs) * chance.next(), 'fault', undefined, () => {

@@ -4,7 +4,14 @@
  */
 import type { HostPort } from '../../src/base/address.ts'
 import type { Chance } from '../../src/base/prng.ts'
-import type { CloseReason, FrameConnection, FrameHandler, ListenAt, Transport, TransportListener } from '../../src/net/peers/transport.ts'
+import type {
+  CloseReason,
+  FrameConnection,
+  FrameHandler,
+  ListenAt,
+  Transport,
+  TransportListener
+} from '../../src/net/peers/transport.ts'
 import { Arena } from './arena.ts'
 import type { Life } from './life.ts'
 import type { World } from './world.ts'
@@ -106,11 +113,15 @@ export class PeerNetwork {
 
   #listen (life: Life, at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): TransportListener {
     const listening = { life, accept }
-    if (this.listeningAt(life.broker) !== undefined) throw Object.assign(new Error(`EADDRINUSE: b${life.broker}:${at.port}`), { code: 'EADDRINUSE' })
+    if (this.listeningAt(life.broker) !== undefined) {
+      throw Object.assign(new Error(`EADDRINUSE: b${life.broker}:${at.port}`), { code: 'EADDRINUSE' })
+    }
     this.#listening.set(life.broker, listening)
     return {
       port: at.port,
-      close: async () => { if (this.#listening.get(life.broker) === listening) this.#listening.delete(life.broker) }
+      close: async () => {
+        if (this.#listening.get(life.broker) === listening) this.#listening.delete(life.broker)
+      }
     }
   }
 }
@@ -152,7 +163,9 @@ class Line {
     net.world.plan(0, 'peer-accept', listening.life, () => {
       const acceptor = this.acceptor = new End(this, listening.life, from, undefined)
       acceptor.handler = listening.accept(acceptor)
-      net.world.plan(this.latency(), 'peer-opened', dialer.life, () => { if (!dialer.closed) dialer.handler!.opened() })
+      net.world.plan(this.latency(), 'peer-opened', dialer.life, () => {
+        if (!dialer.closed) dialer.handler!.opened()
+      })
     })
   }
 
@@ -248,7 +261,12 @@ class End implements FrameConnection {
   #plan (frames: Uint8Array, delayMs: number): void {
     const other = this.#line.otherOf(this)
     // To a process that is gone, its machine may have something to say.
-    this.#line.net.world.plan(delayMs, 'frames', other?.life.alive === true ? other.life : undefined, () => this.#arrive(frames))
+    this.#line.net.world.plan(
+      delayMs,
+      'frames',
+      other?.life.alive === true ? other.life : undefined,
+      () => this.#arrive(frames)
+    )
   }
 
   #arrive (frames: Uint8Array): void {
@@ -278,7 +296,9 @@ class End implements FrameConnection {
   /** It waits, as TCP sends again and again; in the end the sender loses patience, unless the way is whole before that. */
   #stuck (frames: Uint8Array): void {
     const { net } = this.#line
-    net.whenMended(this.life.broker, this.#other, () => { if (!this.closed) this.#send(frames) })
+    net.whenMended(this.life.broker, this.#other, () => {
+      if (!this.closed) this.#send(frames)
+    })
     if (this.#isStuck) return
     this.#isStuck = true
     net.world.plan(givenUpMs * (1 + net.chance.next()), 'peer-patience', undefined, () => {

@@ -36,9 +36,13 @@ export function pacePending (world: World, { delays, jobs, ages }: Shape): () =>
 /** The wheel names a few rows in each turn, and one delivery is in memory at a time. */
 function crowd (): () => void {
   const { advance } = TimingWheel.prototype
-  TimingWheel.prototype.advance = function (nowMs, take) { return advance.call(this, nowMs, take, crowdedRowsMax) }
+  TimingWheel.prototype.advance = function (nowMs, take) {
+    return advance.call(this, nowMs, take, crowdedRowsMax)
+  }
   const restore = adjust(windowLimits, { threadBytesMax: crowdedBytesMax })
-  return undoAll(restore, () => { TimingWheel.prototype.advance = advance })
+  return undoAll(restore, () => {
+    TimingWheel.prototype.advance = advance
+  })
 }
 
 /** The wheel cannot take an entry back, so its owners must bear hearing of a row twice, also in one turn. */
@@ -49,7 +53,9 @@ function repeatRows (world: World): () => void {
     if (item !== lookItem && chance.next() < repeatedShare) insert.call(this, owner, item, due)
     return insert.call(this, owner, item, due)
   }
-  return () => { TimingWheel.prototype.insert = insert }
+  return () => {
+    TimingWheel.prototype.insert = insert
+  }
 }
 
 /** A message that waits for hours is not in the page cache any more when it is due. Here all are, and reads on the thread take no time. */
@@ -59,9 +65,13 @@ function slowBodies (world: World, bodiesMs: number): () => void {
   const chance = world.chance('bodies')
   SegmentReader.prototype.readPieces = function (directory, plan, pieces, done) {
     const { life } = world
-    readPieces.call(this, directory, plan, pieces, bytes => { world.plan(2 * bodiesMs * chance.next(), 'bodies', life, () => done(bytes)) })
+    readPieces.call(this, directory, plan, pieces, bytes => {
+      world.plan(2 * bodiesMs * chance.next(), 'bodies', life, () => done(bytes))
+    })
   }
-  return () => { SegmentReader.prototype.readPieces = readPieces }
+  return () => {
+    SegmentReader.prototype.readPieces = readPieces
+  }
 }
 
 /** A real file of rows can be large, so that the partition has a leader before the file is read. */
@@ -69,8 +79,12 @@ function slowRows (world: World, readMs: number): () => void {
   if (readMs === 0) return () => {}
   const { newestRows } = Log.prototype
   Log.prototype.newestRows = async function () {
-    await new Promise<void>(resolve => { world.plan(readMs, 'rows', world.life, resolve) })
+    await new Promise<void>(resolve => {
+      world.plan(readMs, 'rows', world.life, resolve)
+    })
     return await newestRows.call(this)
   }
-  return () => { Log.prototype.newestRows = newestRows }
+  return () => {
+    Log.prototype.newestRows = newestRows
+  }
 }

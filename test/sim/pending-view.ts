@@ -51,7 +51,9 @@ export class PlainRows {
   /** Those of a store, which go on from where that ends. */
   static of (store: PendingStore, group: GroupView): PlainRows {
     const plain = new PlainRows()
-    for (let row = 0; row < store.rows.end; row++) if (store.rows.state(row) !== 0) plain.rows.set(store.rows.id(row), plainRowOf(store, row))
+    for (let row = 0; row < store.rows.end; row++) {
+      if (store.rows.state(row) !== 0) plain.rows.set(store.rows.id(row), plainRowOf(store, row))
+    }
     plain.#seen = indexAt(group.committed, store.end)
     return plain
   }
@@ -82,8 +84,9 @@ export class PlainRows {
       const { type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which } = one
       const row = this.rows.get(id)
       this.#counted?.({ ...one, entry, row })
-      if (type === ControlType.put || type === ControlType.carried) this.rows.set(id, { due, state, priority, attempts, token, ownId, tube, bodyBytes })
-      else if (type !== ControlType.change) this.rows.delete(id)
+      if (type === ControlType.put || type === ControlType.carried) {
+        this.rows.set(id, { due, state, priority, attempts, token, ownId, tube, bodyBytes })
+      } else if (type !== ControlType.change) this.rows.delete(id)
       else if (row !== undefined) {
         if ((which & Changed.due) !== 0) row.due = due
         if ((which & Changed.state) !== 0) row.state = state
@@ -97,7 +100,16 @@ export class PlainRows {
 
 export function plainRowOf ({ rows }: PendingStore, row: number): PlainRow {
   const { ownId, priority, attempts, token } = rows.rare(row)
-  return { due: rows.due(row), state: rows.state(row), priority, attempts, token, ownId, tube: rows.jobs?.tube(row) ?? '', bodyBytes: rows.bodyBytes(row) }
+  return {
+    due: rows.due(row),
+    state: rows.state(row),
+    priority,
+    attempts,
+    token,
+    ownId,
+    tube: rows.jobs?.tube(row) ?? '',
+    bodyBytes: rows.bodyBytes(row)
+  }
 }
 
 /** @returns in words, what is not the same of a message; undefined: all is */
@@ -105,7 +117,9 @@ export function difference (id: number, found: PlainRow | undefined, right: Plai
   if (right === undefined) return found === undefined ? undefined : `has message ${id}, which has ended`
   if (found === undefined) return `lacks message ${id}`
   for (const column of Object.keys(right) as Array<keyof PlainRow>) {
-    if (found[column] !== right[column]) return `says of message ${id} that ${column} is ${found[column]}, where ${right[column]} is right`
+    if (found[column] !== right[column]) {
+      return `says of message ${id} that ${column} is ${found[column]}, where ${right[column]} is right`
+    }
   }
   return undefined
 }

@@ -37,9 +37,18 @@ class Cluster {
       if (message.kind === 'raft-in') cluster.received.push(message.message)
       return receive.call(this, message, out)
     }
-    this.end = () => { Replica.prototype.receive = receive }
+    this.end = () => {
+      Replica.prototype.receive = receive
+    }
     this.brokers = numbers.map(number => new SimBroker({
-      number, world: this.world, clients: this.clients, peers: this.peers, founders: numbers, config, diskMs: 1, hasDate: true
+      number,
+      world: this.world,
+      clients: this.clients,
+      peers: this.peers,
+      founders: numbers,
+      config,
+      diskMs: 1,
+      hasDate: true
     }))
   }
 
@@ -76,32 +85,50 @@ class Cluster {
     away.kill()
     const client = new SimClient({ name: 'client', world, net: clients, servers: [server], topic: '' })
     let answers = 0
-    for (let i = 0; i < 30; i++) client.call(server, createTopics, 7, { topics: [{ name: `topic-${i}`, numPartitions: 10, replicationFactor: 1 }], timeoutMs: 1 }, () => answers++)
+    for (let i = 0; i < 30; i++) {
+      client.call(server, createTopics, 7, {
+        topics: [{ name: `topic-${i}`, numPartitions: 10, replicationFactor: 1 }],
+        timeoutMs: 1
+      }, () => answers++)
+    }
     world.run(world.nowMs + lookMs, () => answers === 30)
     this.received.length = 0
     away.start()
     world.run(world.nowMs + lookMs)
-    return Math.max(...this.received.map(message => message.kind === 'append-entries' ? message.batches.reduce((sum, { length }) => sum + length, 0) : 0))
+    return Math.max(
+      ...this.received.map(message =>
+        message.kind === 'append-entries' ? message.batches.reduce((sum, { length }) => sum + length, 0) : 0
+      )
+    )
   }
 }
 
 t.test('replication', async t => {
-  const run = async <T>(config: Partial<BrokerConfig>, look: (cluster: Cluster) => T): Promise<T> => await fromLoop(() => {
-    const cluster = new Cluster(config)
-    try {
-      return look(cluster.start())
-    } finally {
-      cluster.end()
-    }
-  })
-  const startMs = async (config: Partial<BrokerConfig>): Promise<number> => await run(config, ({ world }) => world.nowMs)
+  const run = async <T>(config: Partial<BrokerConfig>, look: (cluster: Cluster) => T): Promise<T> =>
+    await fromLoop(() => {
+      const cluster = new Cluster(config)
+      try {
+        return look(cluster.start())
+      } finally {
+        cluster.end()
+      }
+    })
+  const startMs = async (config: Partial<BrokerConfig>): Promise<number> =>
+    await run(config, ({ world }) => world.nowMs)
   t.ok(await startMs({ raftRttMs: 200 }) > await startMs({}), 'with longer ticks the first election takes longer')
-  t.ok(await startMs({ raftHeartbeatRtt: 5 }) > await startMs({}), 'a follower learns with the next heartbeat what is committed')
-  const alone = async (config: Partial<BrokerConfig>): Promise<number> => await run(config, cluster => cluster.leadsAlone())
+  t.ok(
+    await startMs({ raftHeartbeatRtt: 5 }) > await startMs({}),
+    'a follower learns with the next heartbeat what is committed'
+  )
+  const alone = async (config: Partial<BrokerConfig>): Promise<number> =>
+    await run(config, cluster => cluster.leadsAlone())
   const usual = await alone({})
   t.ok(usual < Infinity, 'a leader without a majority steps down')
   t.ok(await alone({ raftElectionRtt: 40 }) > usual, 'later with a longer election timeout')
   t.equal(await alone({ raftCheckQuorum: false }), Infinity)
-  t.ok(await run({ performanceMaxBatchBytes: 1024 }, cluster => cluster.catchesUp()) <= 1024, 'messages to a follower are small')
+  t.ok(
+    await run({ performanceMaxBatchBytes: 1024 }, cluster => cluster.catchesUp()) <= 1024,
+    'messages to a follower are small'
+  )
   t.ok(await run({}, cluster => cluster.catchesUp()) > 1024, 'and larger by default')
 })

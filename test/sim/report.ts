@@ -11,7 +11,8 @@ const faultKindsMin = 3
 
 /** One line: what it was like, and what happened. */
 export function outcomeLine (outcome: Outcome, tookMs: number): string {
-  const { seed, brokers, virtualMs, operations: { ok, failed, unknown }, faults, elections, generations, digest } = outcome
+  const { seed, brokers, virtualMs, operations: { ok, failed, unknown }, faults, elections, generations, digest } =
+    outcome
   const faultCount = [...faults.values()].reduce((sum, count) => sum + count, 0)
   return [
     `seed ${seed}`.padEnd(15),
@@ -27,17 +28,37 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
 }
 
 export function shapeLine (shape: Shape): string {
-  const { brokers, apart, partitions, replicas, deduplicated, ordered, flush, producers, consumers, groups, clientLatencyMs, diskMs, weather } = shape
+  const {
+    brokers,
+    apart,
+    partitions,
+    replicas,
+    deduplicated,
+    ordered,
+    flush,
+    producers,
+    consumers,
+    groups,
+    clientLatencyMs,
+    diskMs,
+    weather
+  } = shape
   return `level ${shape.level}, faults for ${shape.faultsMs / 1000} s, pings every ${shape.pingMs} ms, ` +
     `${apart ? `${brokers} brokers apart` : `cluster of ${brokers}`}, ${partitions} partitions x ${replicas}` +
     `${deduplicated ? ', deduplicated' : ''}${ordered ? ', ordered' : ''}, flush ${flush}, ` +
-    `${producers.length} producers, ${consumers} consumers, ${groups === undefined ? 'no groups' : `${groups.groups} groups of ${groups.members}`}, ${delaysOf(shape)}${transactionsOf(shape)}client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
+    `${producers.length} producers, ${consumers} consumers, ${
+      groups === undefined ? 'no groups' : `${groups.groups} groups of ${groups.members}`
+    }, ${delaysOf(shape)}${
+      transactionsOf(shape)
+    }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 
 function delaysOf ({ delays }: Shape): string {
   if (delays === undefined) return ''
   const { partitions, bodiesMs, retention } = delays
-  return `delays in ${partitions} partitions with bodies read in ${bodiesMs} ms${retention === undefined ? '' : ` and ${retention.name}=${retention.value}`}, `
+  return `delays in ${partitions} partitions with bodies read in ${bodiesMs} ms${
+    retention === undefined ? '' : ` and ${retention.name}=${retention.value}`
+  }, `
 }
 
 function transactionsOf ({ transactions }: Shape): string {
@@ -64,8 +85,10 @@ let known: string | undefined
 export function commit (): string {
   if (known !== undefined) return known
   try {
-    const git = (...args: string[]): string => execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim()
-    known = git('rev-parse', '--short=10', 'HEAD') + (git('status', '--porcelain', '--untracked-files=no') === '' ? '' : '+')
+    const git = (...args: string[]): string =>
+      execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim()
+    known = git('rev-parse', '--short=10', 'HEAD') +
+      (git('status', '--porcelain', '--untracked-files=no') === '' ? '' : '+')
   } catch {
     known = 'unknown'
   }
@@ -87,6 +110,8 @@ const replicatedCode = ['actors', 'disk', 'log', 'net/peers', 'pending', 'raft',
 
 /** Names the present state of the replicated code: as long as it stays, the seeds of several runs and commits add up. */
 export function replicatedState (): string {
-  const trees = execFileSync('git', ['rev-parse', ...replicatedCode.map(folder => `HEAD:src/${folder}`)], { cwd: import.meta.dirname })
+  const trees = execFileSync('git', ['rev-parse', ...replicatedCode.map(folder => `HEAD:src/${folder}`)], {
+    cwd: import.meta.dirname
+  })
   return createHash('sha256').update(trees).digest('hex').slice(0, 10) + (commit().endsWith('+') ? '+' : '')
 }

@@ -17,7 +17,9 @@ export async function runSeed (seed: number, options: SimulationOptions = {}): P
   const simulation = new Simulation(seed, options)
   let outcome: Outcome | undefined
   let error: unknown
-  const onRejection = (reason: unknown): void => { error ??= reason }
+  const onRejection = (reason: unknown): void => {
+    error ??= reason
+  }
   process.on('unhandledRejection', onRejection)
   try {
     outcome = await fromLoop(() => simulation.run())
@@ -27,5 +29,11 @@ export async function runSeed (seed: number, options: SimulationOptions = {}): P
   // Rejections that nobody has taken by now are told in between.
   await new Promise(resolve => setImmediate(resolve))
   process.off('unhandledRejection', onRejection)
-  return { seed, shape: simulation.shape, tookMs: performance.now() - started, outcome: error === undefined ? outcome : undefined, error }
+  return {
+    seed,
+    shape: simulation.shape,
+    tookMs: performance.now() - started,
+    outcome: error === undefined ? outcome : undefined,
+    error
+  }
 }

@@ -12,7 +12,16 @@ import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
-import { controllerName, groupsName, listenerName, peersName, votesName, wheelName, type ReactorInit, type ReactorSpec } from '../../src/broker/actor-specs.ts'
+import {
+  controllerName,
+  groupsName,
+  listenerName,
+  peersName,
+  votesName,
+  wheelName,
+  type ReactorInit,
+  type ReactorSpec
+} from '../../src/broker/actor-specs.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor-ports.ts'
 import { decompress } from '../../src/record/compression.ts'
@@ -96,7 +105,9 @@ export class SimBroker {
     this.faults = new DiskFaults(world, number, diskMs)
     this.disk = this.#adopt(new FaultyDisk({
       chance: world.chance(`disk-${number}`),
-      schedule: (delayMs, work) => { world.plan(delayMs, 'disk', this.life, work) },
+      schedule: (delayMs, work) => {
+        world.plan(delayMs, 'disk', this.life, work)
+      },
       wallMs: () => this.clock.wallMs()
     }))
   }
@@ -207,7 +218,13 @@ export class SimBroker {
     const chance = this.#chance
     const { logger } = simLogger(this.#world, this.number)
     const client = { host: config.bindAddr, port: clientPort }
-    const directory = this.#directory = await DataDirectory.open({ path: dataDir, disk, chance, lock: false, bootId: `boot-${this.#boots}` })
+    const directory = this.#directory = await DataDirectory.open({
+      path: dataDir,
+      disk,
+      chance,
+      lock: false,
+      bootId: `boot-${this.#boots}`
+    })
     const transport = this.#peers.transport(life)
     const scheduler = this.#scheduler(life)
     const membership = await findMembership({
@@ -219,7 +236,10 @@ export class SimBroker {
       chance,
       client,
       features: featureRange,
-      sleep: async delayMs => await new Promise(resolve => { this.#later(life, delayMs, () => resolve(undefined)) }),
+      sleep: async delayMs =>
+        await new Promise(resolve => {
+          this.#later(life, delayMs, () => resolve(undefined))
+        }),
       clock: scheduler.clock
     })
     const raft = raftAddresses(config)
@@ -240,9 +260,18 @@ export class SimBroker {
       amnesia: !directory.cleanStop && !directory.sameBoot
     }
     const ports = this.#ports(life)
-    const runtime = await LocalRuntime.start({ program: reactorProgram(() => ports), init, edge: { type: 'network' }, scheduler, actorsMax, limits: { asksMax } })
+    const runtime = await LocalRuntime.start({
+      program: reactorProgram(() => ports),
+      init,
+      edge: { type: 'network' },
+      scheduler,
+      actorsMax,
+      limits: { asksMax }
+    })
     this.runtime = runtime
-    const place = async (name: string, spec: ReactorSpec): Promise<void> => { await runtime.place(name, spec as ActorSpec) }
+    const place = async (name: string, spec: ReactorSpec): Promise<void> => {
+      await runtime.place(name, spec as ActorSpec)
+    }
     await place(votesName, { type: 'votes' })
     await Promise.all([
       place(controllerName, { type: 'controller' }),
@@ -271,7 +300,11 @@ export class SimBroker {
       diskIsShared: false,
       log: simLogger(this.#world, this.number),
       transport: this.#peers.transport(life),
-      calls: new PeerCalls({ transport: this.#peers.transport(life), scheduler: this.#scheduler(life), logger: simLogger(this.#world, this.number).logger }),
+      calls: new PeerCalls({
+        transport: this.#peers.transport(life),
+        scheduler: this.#scheduler(life),
+        logger: simLogger(this.#world, this.number).logger
+      }),
       sockets: {
         open: (handle, read) => {
           const socket = handle as ServerSocket
@@ -283,7 +316,11 @@ export class SimBroker {
       },
       listen: async ({ accept }) => {
         this.accept = accept
-        return { close: () => { if (this.life === life) this.accept = undefined } }
+        return {
+          close: () => {
+            if (this.life === life) this.accept = undefined
+          }
+        }
       },
       http: () => ({ serve: connection => connection.destroy('no HTTP here') }),
       decompress: async () => decompress,
@@ -298,13 +335,18 @@ export class SimBroker {
         again()
         return () => cancel()
       },
-      sleep: async delayMs => await new Promise(resolve => { later(delayMs, resolve) }),
+      sleep: async delayMs =>
+        await new Promise(resolve => {
+          later(delayMs, resolve)
+        }),
       utilization: () => 0
     }
   }
 
   #later (life: Life, delayMs: number, callback: () => void): () => void {
     const planned = this.#world.plan(this.clock.worldMs(delayMs), 'timer', life, callback)
-    return () => { planned.work = undefined }
+    return () => {
+      planned.work = undefined
+    }
   }
 }

@@ -7,14 +7,21 @@ type Fields = Readonly<Record<string, unknown>>
 
 /** Errors that code has and disks do not: an actor that crashes by one is wrong, not unlucky. */
 function isDefect (error: unknown): boolean {
-  return error instanceof AssertionError || error instanceof TypeError || error instanceof RangeError || error instanceof ReferenceError
+  return error instanceof AssertionError || error instanceof TypeError || error instanceof RangeError ||
+    error instanceof ReferenceError
 }
 
 export function simLogger (world: World, broker: number): LogOutput {
   const line = (level: string) => (fields: Fields, message: string): void => {
     const { error, ...rest } = fields
-    world.note(level, broker, () => `${message} ${JSON.stringify(rest)} ${error instanceof Error ? error.stack ?? error.message : error ?? ''}`)
-    if (isDefect(error)) world.violate('NoDefect', `broker ${broker}: ${message}: ${(error as Error).stack ?? String(error)}`)
+    world.note(
+      level,
+      broker,
+      () => `${message} ${JSON.stringify(rest)} ${error instanceof Error ? error.stack ?? error.message : error ?? ''}`
+    )
+    if (isDefect(error)) {
+      world.violate('NoDefect', `broker ${broker}: ${message}: ${(error as Error).stack ?? String(error)}`)
+    }
   }
   const nothing = (): void => {}
   const logger: Logger = {

@@ -100,7 +100,14 @@ export class Simulation {
     const founders = shape.apart ? [] : numbers
     const hasDate = shape.ages || (shape.delays ?? shape.jobs ?? shape.transactions) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
-      number, world, clients, peers, founders, config: shape.config, diskMs: shape.diskMs, hasDate
+      number,
+      world,
+      clients,
+      peers,
+      founders,
+      config: shape.config,
+      diskMs: shape.diskMs,
+      hasDate
     }))
     this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
     this.#ledgerOptions = {
@@ -130,7 +137,9 @@ export class Simulation {
   #run (): Outcome {
     const { world, shape, brokers } = this
     for (const broker of brokers) broker.start()
-    const parts = (shape.apart ? brokers.map(broker => [broker]) : [brokers]).map((members, i) => this.#populate(members, i))
+    const parts = (shape.apart ? brokers.map(broker => [broker]) : [brokers]).map((members, i) =>
+      this.#populate(members, i)
+    )
     world.run(beginMs, () => parts.every(({ ready }) => ready()))
     if (!parts.every(({ ready }) => ready())) world.violate('Liveness', `no topic after ${beginMs} ms without faults`)
     for (const { start } of parts) start()
@@ -138,15 +147,30 @@ export class Simulation {
     const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
     world.run(faultsEndMs + recoveryMsMax, () => parts.every(({ takesWrites }) => takesWrites()))
-    for (const { takesWrites, name } of parts) if (!takesWrites()) world.violate('Liveness', `${name}: a partition takes no writes ${recoveryMsMax} ms after the last fault`)
+    for (const { takesWrites, name } of parts) {
+      if (!takesWrites()) {
+        world.violate('Liveness', `${name}: a partition takes no writes ${recoveryMsMax} ms after the last fault`)
+      }
+    }
     world.run(faultsEndMs + shape.healMs)
     if (shape.groups !== undefined) {
       world.run(faultsEndMs + settleMsMax, () => parts.every(({ groups }) => groups!.areSettled))
-      for (const { groups, name } of parts) if (!groups!.areSettled) world.violate('Liveness', `${name}: a group does not settle within ${settleMsMax} ms after the last fault`)
+      for (const { groups, name } of parts) {
+        if (!groups!.areSettled) {
+          world.violate('Liveness', `${name}: a group does not settle within ${settleMsMax} ms after the last fault`)
+        }
+      }
     }
     if (shape.transactions !== undefined) {
       world.run(faultsEndMs + settleMsMax, () => parts.every(({ transactions }) => transactions!.areSettled))
-      for (const { transactions, name } of parts) if (!transactions!.areSettled) world.violate('Liveness', `${name}: a transactional producer commits nothing within ${settleMsMax} ms after the last fault`)
+      for (const { transactions, name } of parts) {
+        if (!transactions!.areSettled) {
+          world.violate(
+            'Liveness',
+            `${name}: a transactional producer commits nothing within ${settleMsMax} ms after the last fault`
+          )
+        }
+      }
     }
     // Where faults kept the clients from asking much, they ask on for a while.
     world.run(world.nowMs + endMs, () => this.#ledger.operations >= shape.operationsMin)
@@ -157,7 +181,11 @@ export class Simulation {
     world.run(Math.max(...this.brokers.map(({ faults }) => faults.delayedUntilMs)) + diskCatchUpMs)
     for (const { readAll } of parts) readAll()
     world.run(lastMs, () => parts.every(({ allRead }) => allRead()))
-    for (const { allRead, name } of parts) if (!allRead()) world.violate('Liveness', `${name}: what is there cannot be read ${endMs} ms after the last write`)
+    for (const { allRead, name } of parts) {
+      if (!allRead()) {
+        world.violate('Liveness', `${name}: what is there cannot be read ${endMs} ms after the last write`)
+      }
+    }
     this.#watch.finish()
     for (const { transactions } of parts) transactions?.finish()
     const report = check(this.#ledger.history, { finished: true })
@@ -204,8 +232,12 @@ export class Simulation {
     const ledger = this.#ledger
     const name = `cluster ${index + 1}`
     const topic = `t${index + 1}`
-    const keys = Array.from({ length: shape.partitions }, (_, partition) => ledger.history.addKey(`${topic}/${partition}`))
-    const client = (role: string, of = topic): SimClient => new SimClient({ name: `${role}-${index + 1}`, world, net: this.#clients, servers: members, topic: of })
+    const keys = Array.from(
+      { length: shape.partitions },
+      (_, partition) => ledger.history.addKey(`${topic}/${partition}`)
+    )
+    const client = (role: string, of = topic): SimClient =>
+      new SimClient({ name: `${role}-${index + 1}`, world, net: this.#clients, servers: members, topic: of })
     const share = shape.apart ? this.brokers.length : 1
     const onBatch = this.#watch.onBatch
     const consumers = Array.from({ length: shape.consumers }, (_, i) => new Consumer({
@@ -221,7 +253,17 @@ export class Simulation {
       onBatch
     }))
     const producers = shape.producers.map((producer, i) => new Producer({
-      client: client(`producer-${i}`), ledger, keys, partitions: [...keys.keys()], deduplicated: shape.deduplicated, ...producer, pauseMs: producer.pauseMs * share, recordsMax: shape.recordsMax, valueBytesMax: shape.valueBytesMax, batchesMax: Infinity, deliveryMs
+      client: client(`producer-${i}`),
+      ledger,
+      keys,
+      partitions: [...keys.keys()],
+      deduplicated: shape.deduplicated,
+      ...producer,
+      pauseMs: producer.pauseMs * share,
+      recordsMax: shape.recordsMax,
+      valueBytesMax: shape.valueBytesMax,
+      batchesMax: Infinity,
+      deliveryMs
     }))
     // With fewer than three replicas one broker that forgets what it did not sync may cost what was acknowledged.
     const movedTo = Math.max(shape.insyncMin, shape.flush === 'always' ? 1 : Math.min(3, shape.replicas))
@@ -235,24 +277,50 @@ export class Simulation {
         tell: what => this.#watch.tell(what),
         nextOffset: () => this.#offsets++
       })
-    const operator = (changes: 'all' | 'settings', pauseMs: number): Operator[] => pauseMs === Infinity
-      ? []
-      : [new Operator({
-          client: client(`operator-${changes}`), ledger, partitions: [...keys.keys()], replicasMin: movedTo, replicasMax: Math.max(movedTo, Math.min(members.length, 3)), pauseMs: pauseMs * share, changes
+    const operator = (changes: 'all' | 'settings', pauseMs: number): Operator[] =>
+      pauseMs === Infinity
+        ? []
+        : [new Operator({
+          client: client(`operator-${changes}`),
+          ledger,
+          partitions: [...keys.keys()],
+          replicasMin: movedTo,
+          replicasMax: Math.max(movedTo, Math.min(members.length, 3)),
+          pauseMs: pauseMs * share,
+          changes
         })]
     const operators = [...operator('all', shape.changePauseMs), ...operator('settings', shape.settingsPauseMs)]
     if (groups !== undefined && !shape.apart && shape.changePauseMs !== Infinity) {
       const replicas = Math.min(internalReplicas, members.length)
       operators.push(new Operator({
-        client: client('operator-groups', groupsTopic.name), ledger, partitions: groups.homes, replicasMin: replicas, replicasMax: replicas, pauseMs: shape.changePauseMs, changes: 'places'
+        client: client('operator-groups', groupsTopic.name),
+        ledger,
+        partitions: groups.homes,
+        replicasMin: replicas,
+        replicasMax: replicas,
+        pauseMs: shape.changePauseMs,
+        changes: 'places'
       }))
     }
     const delays = shape.delays === undefined
       ? undefined
-      : new Delays({ shape: shape.delays, name, client: role => client(role, delaysTopic), ledger, onBatch, tell: what => this.#watch.tell(what) })
+      : new Delays({
+        shape: shape.delays,
+        name,
+        client: role => client(role, delaysTopic),
+        ledger,
+        onBatch,
+        tell: what => this.#watch.tell(what)
+      })
     if (delays !== undefined && !shape.apart && shape.changePauseMs !== Infinity) {
       operators.push(new Operator({
-        client: client('operator-delays', delaysTopic), ledger, partitions: [...Array(shape.delays!.partitions).keys()], replicasMin: movedTo, replicasMax: Math.max(movedTo, Math.min(members.length, 3)), pauseMs: shape.changePauseMs, changes: 'places'
+        client: client('operator-delays', delaysTopic),
+        ledger,
+        partitions: [...Array(shape.delays!.partitions).keys()],
+        replicasMin: movedTo,
+        replicasMax: Math.max(movedTo, Math.min(members.length, 3)),
+        pauseMs: shape.changePauseMs,
+        changes: 'places'
       }))
     }
     const transactions = shape.transactions === undefined
@@ -275,50 +343,102 @@ export class Simulation {
       const replicas = Math.min(internalReplicas, members.length)
       operators.push(
         new Operator({
-          client: client('operator-transfers', transfersTopic), ledger, partitions: [...Array(shape.transactions!.partitions).keys()], replicasMin: movedTo, replicasMax: Math.max(movedTo, Math.min(members.length, 3)), pauseMs: shape.changePauseMs, changes: 'places'
+          client: client('operator-transfers', transfersTopic),
+          ledger,
+          partitions: [...Array(shape.transactions!.partitions).keys()],
+          replicasMin: movedTo,
+          replicasMax: Math.max(movedTo, Math.min(members.length, 3)),
+          pauseMs: shape.changePauseMs,
+          changes: 'places'
         }),
         new Operator({
-          client: client('operator-transactions', transactionsTopic.name), ledger, partitions: transactions.homes, replicasMin: replicas, replicasMax: replicas, pauseMs: shape.changePauseMs, changes: 'places'
+          client: client('operator-transactions', transactionsTopic.name),
+          ledger,
+          partitions: transactions.homes,
+          replicasMin: replicas,
+          replicasMax: replicas,
+          pauseMs: shape.changePauseMs,
+          changes: 'places'
         })
       )
     }
     const jobs = shape.jobs === undefined
       ? undefined
       : new Jobs({
-        shape: shape.jobs, name, firstToken: index * 1e6, client, ledger, tell: what => this.#watch.tell(what)
+        shape: shape.jobs,
+        name,
+        firstToken: index * 1e6,
+        client,
+        ledger,
+        tell: what => this.#watch.tell(what)
       })
     let created = 0
     const admin = new Admin(client('admin'), ledger)
     // A cluster that has topics when its level rises has its groups in memory for a while, and loses them with their broker.
     const { level } = shape
     const whenRaised = (then: () => void): void => level === firstFeatureLevel ? then() : admin.awaitLevel(level, then)
-    whenRaised(() => admin.createTopic({
-      partitions: shape.partitions, replicas: shape.replicas, configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...shape.deduplicated ? dedupSettings : []]
-    }, () => { created++ }))
+    whenRaised(() =>
+      admin.createTopic({
+        partitions: shape.partitions,
+        replicas: shape.replicas,
+        configs: [
+          { name: 'min.insync.replicas', value: String(shape.insyncMin) },
+          ...shape.deduplicated ? dedupSettings : []
+        ]
+      }, () => {
+        created++
+      })
+    )
     if (delays !== undefined) {
       const delaysAdmin = new Admin(client('admin-delays', delaysTopic), ledger)
-      whenRaised(() => delaysAdmin.createTopic({
-        partitions: shape.delays!.partitions,
-        replicas: shape.replicas,
-        configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
-      }, () => { created++ }))
+      whenRaised(() =>
+        delaysAdmin.createTopic({
+          partitions: shape.delays!.partitions,
+          replicas: shape.replicas,
+          configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }, ...delaysSettings(shape.delays!)]
+        }, () => {
+          created++
+        })
+      )
     }
     if (transactions !== undefined) {
       const transfersAdmin = new Admin(client('admin-transfers', transfersTopic), ledger)
-      whenRaised(() => transfersAdmin.createTopic({
-        partitions: shape.transactions!.partitions, replicas: shape.replicas, configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }]
-      }, () => { created++ }))
+      whenRaised(() =>
+        transfersAdmin.createTopic({
+          partitions: shape.transactions!.partitions,
+          replicas: shape.replicas,
+          configs: [{ name: 'min.insync.replicas', value: String(shape.insyncMin) }]
+        }, () => {
+          created++
+        })
+      )
     }
     const probes = keys.map((_, partition) => new Producer({
-      client: client(`probe-${partition}`), ledger, keys, partitions: [partition], idempotent: true, acks: -1, inFlightMax: 1, pauseMs: 1, recordsMax: 1, valueBytesMax: 1, batchesMax: 1, deliveryMs: recoveryMsMax
+      client: client(`probe-${partition}`),
+      ledger,
+      keys,
+      partitions: [partition],
+      idempotent: true,
+      acks: -1,
+      inFlightMax: 1,
+      pauseMs: 1,
+      recordsMax: 1,
+      valueBytesMax: 1,
+      batchesMax: 1,
+      deliveryMs: recoveryMsMax
     }))
     const pruners = shape.prunePauseMs === Infinity
       ? []
       : [new Pruner(client('pruner', prunedTopic), shape.prunePauseMs, shape.deduplicated)]
-    const slotAskers = Array.from({ length: shape.ordered ? slotAskersCount : 0 }, (_, i) => new SlotAsker(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what)))
+    const slotAskers = Array.from(
+      { length: shape.ordered ? slotAskersCount : 0 },
+      (_, i) => new SlotAsker(client(`slots-${i}`), slotPauseMs, what => this.#watch.tell(what))
+    )
     const prunerAdmin = new Admin(client('pruner-admin', prunedTopic), ledger)
     const pruned = {
-      partitions: 1, replicas: Math.min(members.length, 3), configs: shape.deduplicated ? dedupSettings : []
+      partitions: 1,
+      replicas: Math.min(members.length, 3),
+      configs: shape.deduplicated ? dedupSettings : []
     }
     for (const pruner of pruners) whenRaised(() => prunerAdmin.createTopic(pruned, () => pruner.start()))
     let last: LastReader | undefined
@@ -343,7 +463,8 @@ export class Simulation {
         transactions?.calm()
         jobs?.probe()
       },
-      takesWrites: () => probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false,
+      takesWrites: () =>
+        probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false,
       stop: () => {
         for (const one of [...producers, ...consumers, ...pruners, ...slotAskers]) one.stop()
         groups?.stop()
@@ -351,7 +472,9 @@ export class Simulation {
         transactions?.stop()
         jobs?.stop()
       },
-      idle: () => producers.every(producer => producer.underWay === 0) && delays?.isIdle !== false && jobs?.isIdle !== false && transactions?.areIdle !== false,
+      idle: () =>
+        producers.every(producer => producer.underWay === 0) && delays?.isIdle !== false && jobs?.isIdle !== false &&
+        transactions?.areIdle !== false,
       readAll: () => {
         last = new LastReader({ client: client('last'), ledger, keys, onBatch })
         last.start()
@@ -361,7 +484,9 @@ export class Simulation {
         transactions?.readAll()
         jobs?.finish()
       },
-      allRead: () => last?.done === true && pruners.every(({ done }) => done) && groups?.areRead !== false && delays?.isRead !== false && jobs?.areDone !== false && transactions?.areRead !== false
+      allRead: () =>
+        last?.done === true && pruners.every(({ done }) => done) && groups?.areRead !== false &&
+        delays?.isRead !== false && jobs?.areDone !== false && transactions?.areRead !== false
     }
   }
 }
@@ -392,19 +517,22 @@ function delaysSettings ({ retention, halfChecksMax }: DelaysShape): TopicWish['
 }
 
 /** Clocks jump by an hour. */
-const dedupSettings = [{ name: 'ringmq.dedup', value: 'content' }, { name: 'ringmq.dedup.ttl.ms', value: String(30 * 86_400_000) }]
+const dedupSettings = [
+  { name: 'ringmq.dedup', value: 'content' },
+  { name: 'ringmq.dedup.ttl.ms', value: String(30 * 86_400_000) }
+]
 
 interface Part {
   readonly name: string
   readonly client: (role: string, topic?: string) => SimClient
   readonly groups: Groups | undefined
   readonly transactions: Transactions | undefined
-  ready (): boolean
-  start (): void
-  probe (): void
-  takesWrites (): boolean
-  stop (): void
-  idle (): boolean
-  readAll (): void
-  allRead (): boolean
+  ready(): boolean
+  start(): void
+  probe(): void
+  takesWrites(): boolean
+  stop(): void
+  idle(): boolean
+  readAll(): void
+  allRead(): boolean
 }

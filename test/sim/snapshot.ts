@@ -25,10 +25,14 @@ export function ownerIn (snapshot: Uint8Array): readonly unknown[] {
 export function sequencesIn (snapshot: Uint8Array): SequencePlace[] {
   const [form, producers] = ownerIn(snapshot)
   if (form !== 'partition-1' && form !== 'partition-2') return []
-  const [, ...rows] = decode<[number, ...Array<readonly [id: number, epoch: number, timestamp: number, batches: readonly number[]]>]>(producers as Uint8Array)
+  const [, ...rows] = decode<
+    [number, ...Array<readonly [id: number, epoch: number, timestamp: number, batches: readonly number[]]>]
+  >(producers as Uint8Array)
   return rows.flatMap(([producerId, , , batches]) => {
     const places: SequencePlace[] = []
-    for (let i = 0; i + 3 < batches.length; i += 4) places.push({ producerId, baseSequence: batches[i]!, baseOffset: batches[i + 2]! })
+    for (let i = 0; i + 3 < batches.length; i += 4) {
+      places.push({ producerId, baseSequence: batches[i]!, baseOffset: batches[i + 2]! })
+    }
     return places
   })
 }

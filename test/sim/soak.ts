@@ -47,7 +47,9 @@ async function work (from: number, step: number): Promise<void> {
     const { outcome, error, tookMs } = await runSeed(seed)
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
-    console.log([seed, what, outcome?.digest ?? '-', ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs)].join('  '))
+    console.log(
+      [seed, what, outcome?.digest ?? '-', ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs)].join('  ')
+    )
     if (error !== undefined) console.error(failureLines(seed, error).join('\n'))
   }
   // The channel to the parent would keep this process.
@@ -57,7 +59,9 @@ async function work (from: number, step: number): Promise<void> {
 async function soak (): Promise<void> {
   mkdirSync(values.out, { recursive: true })
   const path = join(values.out, `${replicatedState()}.txt`)
-  const before = existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(line => line !== '').map(line => line.split(/\s+/)) : []
+  const before = existsSync(path)
+    ? readFileSync(path, 'utf8').split('\n').filter(line => line !== '').map(line => line.split(/\s+/))
+    : []
   const count = positive('workers')!
   const seedsMax = positive('seeds') ?? Infinity
   const minutes = positive('minutes') ?? (seedsMax === Infinity ? minutesDefault : undefined)
@@ -68,7 +72,9 @@ async function soak (): Promise<void> {
   const started = performance.now()
   let seeds = 0
   let failures = 0
-  console.log(`${path}: ${before.length} seeds there, on from ${first} with ${count} ${count === 1 ? 'worker' : 'workers'}`)
+  console.log(
+    `${path}: ${before.length} seeds there, on from ${first} with ${count} ${count === 1 ? 'worker' : 'workers'}`
+  )
   const workers = Array.from({ length: count }, (_, index) => startWorker(first + index, count, line => {
     // Of workers that were stopped one may have been ahead of the other.
     if (done.has(Number(line.split(/\s+/)[0]))) return
@@ -98,12 +104,25 @@ function positive (name: 'minutes' | 'seeds' | 'workers'): number | undefined {
   return value
 }
 
-function startWorker (from: number, step: number, onLine: (line: string) => void): { child: ChildProcess, ended: Promise<void> } {
-  const child = spawn(process.execPath, [...process.execArgv, import.meta.filename, '--from', String(from), '--step', String(step)], { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
+function startWorker (
+  from: number,
+  step: number,
+  onLine: (line: string) => void
+): { child: ChildProcess, ended: Promise<void> } {
+  const child = spawn(process.execPath, [
+    ...process.execArgv,
+    import.meta.filename,
+    '--from',
+    String(from),
+    '--step',
+    String(step)
+  ], { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
   createInterface({ input: child.stdout! }).on('line', onLine)
   return { child, ended: new Promise(resolve => child.once('close', () => resolve())) }
 }
 
 function summary (seeds: number, failures: number, ms: number): string {
-  return `${seeds} seeds in ${(ms / 1000).toFixed(0)} s (${(seeds / ms * 1000).toFixed(1)}/s), ${failures} with a violation`
+  return `${seeds} seeds in ${(ms / 1000).toFixed(0)} s (${
+    (seeds / ms * 1000).toFixed(1)
+  }/s), ${failures} with a violation`
 }

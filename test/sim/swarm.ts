@@ -231,7 +231,10 @@ function drawGroups (chance: Chance): GroupsShape | undefined {
 }
 
 const retentions = [
-  undefined, undefined, { name: 'retention.bytes', value: '8192' }, { name: 'retention.ms', value: '4000' }
+  undefined,
+  undefined,
+  { name: 'retention.bytes', value: '8192' },
+  { name: 'retention.ms', value: '4000' }
 ]
 
 /** From a chance of its own too. */
@@ -326,19 +329,30 @@ function drawShape (chance: Chance, schedule: Schedule): BasicShape {
     clientLatencyMs: pick([0.1, 1, 10]),
     weather: clear
       ? { latencyMs: pick([0.1, 1, 5]), loses: 0, doubles: 0, delays: 0 }
-      : { latencyMs: pick([0.1, 1, 5]), loses: 0.02 * chance.next(), doubles: 0.02 * chance.next(), delays: 0.05 * chance.next() },
+      : {
+        latencyMs: pick([0.1, 1, 5]),
+        loses: 0.02 * chance.next(),
+        doubles: 0.02 * chance.next(),
+        delays: 0.05 * chance.next()
+      },
     diskMs: pick([0.02, 0.1, 1]),
     faults: kinds,
     faultCount: between(6, 12),
     producers: Array.from({ length: producerCount }, () => {
       const idempotent = chance.next() < 0.7
-      return { idempotent, acks: idempotent || chance.next() < 0.8 ? -1 : pick([0, 1]), inFlightMax: idempotent ? between(1, 5) : 1, pauseMs }
+      return {
+        idempotent,
+        acks: idempotent || chance.next() < 0.8 ? -1 : pick([0, 1]),
+        inFlightMax: idempotent ? between(1, 5) : 1,
+        pauseMs
+      }
     }),
     consumers,
     recordsMax: pick([1, 3, 6]),
     valueBytesMax: pick([10, 100, 400]),
     changePauseMs,
-    leadersStay: !apart && changePauseMs === Infinity && checkQuorum && clear && !kinds.some(({ everywhere }) => everywhere === true)
+    leadersStay: !apart && changePauseMs === Infinity && checkQuorum && clear &&
+      !kinds.some(({ everywhere }) => everywhere === true)
   }
   return {
     ...shape,
@@ -356,13 +370,18 @@ function lookIntoCorners (shape: BasicShape, chance: Chance): BasicShape {
   if (shape.apart || chance.next() >= cornersShare) return shape
   // One of three may lose its log, if nobody moves away from the other two meanwhile.
   const mayLoseLog = shape.replicas >= 3 && shape.changePauseMs === Infinity
-  const kinds = shape.flush === 'always' ? faultKinds.filter(({ corner, once }) => corner === true && (once !== true || mayLoseLog)) : []
+  const kinds = shape.flush === 'always'
+    ? faultKinds.filter(({ corner, once }) => corner === true && (once !== true || mayLoseLog))
+    : []
   const config = { ...shape.config, logSegmentBytes: 1024 }
   return { ...shape, config, prunePauseMs: 300, faults: [...kinds, ...shape.faults] }
 }
 
 /** Each seed leaves some kinds out: what always happens together hides what comes of the one alone. */
-function drawFaults (chance: Chance, { apart, replicas, flush }: { apart: boolean, replicas: number, flush: string }): FaultKind[] {
+function drawFaults (
+  chance: Chance,
+  { apart, replicas, flush }: { apart: boolean, replicas: number, flush: string }
+): FaultKind[] {
   const possible = faultKinds.filter(kind => {
     if (kind.corner === true) return false
     if (apart && kind.multi === true) return false
@@ -370,7 +389,9 @@ function drawFaults (chance: Chance, { apart, replicas, flush }: { apart: boolea
     return flush === 'always' || kind.losesUnsynced !== true || (kind.losesAllUnsynced !== true && replicas >= 3)
   })
   const count = 3 + Math.floor(chance.next() * 4)
-  const shuffled = possible.map(kind => ({ kind, at: chance.next() })).sort((a, b) => a.at - b.at).map(({ kind }) => kind)
+  const shuffled = possible.map(kind => ({ kind, at: chance.next() })).sort((a, b) => a.at - b.at).map(({ kind }) =>
+    kind
+  )
   // The second loss would be left out where only one is allowed: of three kinds there must be three left.
   const losing = shuffled.filter(({ losesUnsynced }) => losesUnsynced === true).slice(flush === 'always' ? Infinity : 1)
   return shuffled.filter(kind => !losing.includes(kind)).slice(0, count)

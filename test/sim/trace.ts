@@ -30,6 +30,8 @@ export class Trace {
   /** @param broker  0: none */
   line (tick: number, broker: number, name: string, detail: string): void {
     if (tick < this.#fromTick) return
-    this.#write(`${(tick / 1e6).toFixed(6).padStart(11)}  ${broker === 0 ? '-' : broker}  ${name.padEnd(18)}${detail}`.trimEnd())
+    this.#write(
+      `${(tick / 1e6).toFixed(6).padStart(11)}  ${broker === 0 ? '-' : broker}  ${name.padEnd(18)}${detail}`.trimEnd()
+    )
   }
 }

@@ -28,40 +28,68 @@ class Stage {
 const transaction = (fate: Transaction['fate'] = 'open'): Transaction => ({ number: 1, who: 'a', fate })
 
 t.test('committed readers see what is not committed', async t => {
-  const read = (one: Transaction) => (invariant: Invariant) => { invariant.transactionRead?.(one) }
-  const decided = (one: Transaction, isCommit: boolean) => (invariant: Invariant) => { invariant.transactionDecided?.(one, isCommit) }
+  const read = (one: Transaction) => (invariant: Invariant) => {
+    invariant.transactionRead?.(one)
+  }
+  const decided = (one: Transaction, isCommit: boolean) => (invariant: Invariant) => {
+    invariant.transactionDecided?.(one, isCommit)
+  }
   t.same(new Stage().tell(read(transaction('asked')), read(transaction('committed'))), [])
   t.same(new Stage().tell(read(transaction())), ['AbortedNeverRead'])
   t.same(new Stage().tell(read(transaction('aborted'))), ['AbortedNeverRead'])
   const asked = transaction('asked')
-  t.same(new Stage().tell(read(asked), decided(asked, false)), ['AbortedNeverRead'], 'it was read, and is said to be aborted then')
-  t.same(new Stage().tell(decided(transaction('aborted'), true)), ['AbortedNeverRead'], 'its producer had lost its identity')
+  t.same(
+    new Stage().tell(read(asked), decided(asked, false)),
+    ['AbortedNeverRead'],
+    'it was read, and is said to be aborted then'
+  )
+  t.same(
+    new Stage().tell(decided(transaction('aborted'), true)),
+    ['AbortedNeverRead'],
+    'its producer had lost its identity'
+  )
 })
 
 t.test('an identity of two instances', async t => {
-  const given = (who: string, epoch: number, place = 'x') => (invariant: Invariant) => { invariant.identityGiven?.({ place, producerId: 7, epoch, who }) }
+  const given = (who: string, epoch: number, place = 'x') => (invariant: Invariant) => {
+    invariant.identityGiven?.({ place, producerId: 7, epoch, who })
+  }
   const stage = new Stage()
   t.same(stage.tell(given('a', 0), given('a', 0), given('b', 1), given('c', 0, 'another cluster')), [])
   t.same(stage.tell(given('b', 0)), ['IdentityGivenOnce'])
 })
 
 t.test('a producer that is stopped for nothing', async t => {
-  const stopped = (reason: 'replaced' | 'late' | undefined) => (invariant: Invariant) => { invariant.producerStopped?.({ who: 'a', errorCode: 90, reason }) }
+  const stopped = (reason: 'replaced' | 'late' | undefined) => (invariant: Invariant) => {
+    invariant.producerStopped?.({ who: 'a', errorCode: 90, reason })
+  }
   t.same(new Stage().tell(stopped('replaced'), stopped('late')), [])
   t.same(new Stage().tell(stopped(undefined)), ['StoppedForReason'])
 })
 
 t.test('a stable end that falls', async t => {
-  const seen = (term: number, stableEnd: number) => (invariant: Invariant) => { invariant.stableEndSeen?.({ reader: 'a', place: 'p', term, stableEnd }) }
+  const seen = (term: number, stableEnd: number) => (invariant: Invariant) => {
+    invariant.stableEndSeen?.({ reader: 'a', place: 'p', term, stableEnd })
+  }
   const stage = new Stage()
   t.same(stage.tell(seen(1, 5), seen(1, 6), seen(2, 3)), [], 'another leader may know less')
   t.same(stage.tell(seen(2, 2)), ['StableEndNeverFalls'])
 })
 
-interface Written { readonly bytes: Uint8Array, readonly entry: Entry }
+interface Written {
+  readonly bytes: Uint8Array
+  readonly entry: Entry
+}
 
 function batch (base: number, producerEpoch = 0): Written {
-  const bytes = buildBatch({ records: [{ value: 'x' }], timestamp: 1, attributes: 0x10, producerId: 7, producerEpoch, baseSequence: base })
+  const bytes = buildBatch({
+    records: [{ value: 'x' }],
+    timestamp: 1,
+    attributes: 0x10,
+    producerId: 7,
+    producerEpoch,
+    baseSequence: base
+  })
   return written(bytes, base, { producerEpoch })
 }
 
@@ -72,15 +100,39 @@ function marker (base: number, number: number, epoch = 0, isCommit = false): Wri
 
 function written (bytes: Uint8Array, base: number, more: Partial<Entry>): Written {
   stamp(bytes, 0, base, 1)
-  return { bytes, entry: { base, end: base + 1, term: 1, crc: base, control: false, producerId: 7, producerEpoch: 0, baseSequence: base, bytes: 100, isTransactional: true, ...more } }
+  return {
+    bytes,
+    entry: {
+      base,
+      end: base + 1,
+      term: 1,
+      crc: base,
+      control: false,
+      producerId: 7,
+      producerEpoch: 0,
+      baseSequence: base,
+      bytes: 100,
+      isTransactional: true,
+      ...more
+    }
+  }
 }
 
 t.test('markers that come twice, and batches that come late', async t => {
   const said = (...log: Written[]): string[] => {
     const group = new GroupView('g')
     group.committed.push(...log.map(({ entry }) => entry))
-    const view = { entries: [], highWatermark: 0, logEnd: 0, role: 'follower', term: 1, log: { logStartOffset: 0 } } as unknown as ReplicaView
-    return new Stage().tell(invariant => invariant.moved?.(group, view, view as Moving)).filter(name => name === 'OneMarkerPerNumber')
+    const view = {
+      entries: [],
+      highWatermark: 0,
+      logEnd: 0,
+      role: 'follower',
+      term: 1,
+      log: { logStartOffset: 0 }
+    } as unknown as ReplicaView
+    return new Stage().tell(invariant => invariant.moved?.(group, view, view as Moving)).filter(name =>
+      name === 'OneMarkerPerNumber'
+    )
   }
   t.same(said(batch(0), marker(1, 1), batch(2), marker(3, 3)), [])
   t.same(said(batch(0), marker(1, 1), batch(2), marker(3, 1)), ['OneMarkerPerNumber'])
@@ -95,7 +147,11 @@ t.test('a replica that knows other transactions than its log has', async t => {
     for (const { bytes } of known) state.apply(bytes)
     state.transactions?.settle(settledEnd)
     const group = new GroupView('g')
-    const view = new ReplicaView(group, 1, { logStartOffset: 0, firstOffset: -1, durableEndOffset: 5 } as unknown as Log)
+    const view = new ReplicaView(
+      group,
+      1,
+      { logStartOffset: 0, firstOffset: -1, durableEndOffset: 5 } as unknown as Log
+    )
     for (const { entry } of log) view.add(entry)
     return new Stage().tell(invariant => invariant.stateSeen?.(group, view, encode(['group-1', [], state.snapshot()])))
   }
@@ -111,9 +167,18 @@ t.test('a transaction of which there is a part', async t => {
     const all = new History()
     const keys = [all.addKey('p/0'), all.addKey('p/1')]
     const world = new World(1)
-    const ledger = new CommittedLedger(world, { all, keys, tell: () => {}, trusts: () => true, isDeposed: () => false, onAcknowledged: () => {} })
+    const ledger = new CommittedLedger(world, {
+      all,
+      keys,
+      tell: () => {},
+      trusts: () => true,
+      isDeposed: () => false,
+      onAcknowledged: () => {}
+    })
     const one = ledger.begin('a')
-    for (const key of keys) all.sends.push({ producer: one.number, key, first: key, count: 1, start: 1, end: 2, outcome: 'ok', offset: 0 })
+    for (const key of keys) {
+      all.sends.push({ producer: one.number, key, first: key, count: 1, start: 1, end: 2, outcome: 'ok', offset: 0 })
+    }
     one.fate = fate
     const process = ledger.history.addProcess()
     ledger.history.lastReaders.add(process)
@@ -126,6 +191,12 @@ t.test('a transaction of which there is a part', async t => {
     }
     return undefined
   }
-  t.same([problem('committed', [0, 1]), problem('aborted', []), problem('asked', []), problem('asked', [0, 1])], [undefined, undefined, undefined, undefined])
-  t.same([problem('committed', []), problem('committed', [1]), problem('asked', [0]), problem('aborted', [0, 1])], Array(4).fill('AllOrNothing'))
+  t.same(
+    [problem('committed', [0, 1]), problem('aborted', []), problem('asked', []), problem('asked', [0, 1])],
+    [undefined, undefined, undefined, undefined]
+  )
+  t.same(
+    [problem('committed', []), problem('committed', [1]), problem('asked', [0]), problem('aborted', [0, 1])],
+    Array(4).fill('AllOrNothing')
+  )
 })

@@ -12,8 +12,20 @@ export interface TransactionsSeen {
   readonly numbers: ReadonlyMap<number, number>
 }
 
-type Saved = readonly [settledEnd: number, transactions: readonly number[], aborted: readonly number[], filedEnd: number]
-type SavedProducer = readonly [id: number, epoch: number, timestamp: number, batches: readonly number[], floor?: readonly number[], ended?: readonly number[]]
+type Saved = readonly [
+  settledEnd: number,
+  transactions: readonly number[],
+  aborted: readonly number[],
+  filedEnd: number
+]
+type SavedProducer = readonly [
+  id: number,
+  epoch: number,
+  timestamp: number,
+  batches: readonly number[],
+  floor?: readonly number[],
+  ended?: readonly number[]
+]
 
 /**
  * @param settledEnd  exclusive: markers below count for good
@@ -26,7 +38,9 @@ export function transactionsIn (entries: readonly Entry[], settledEnd: number, f
   for (const { base, producerId, isTransactional, marker } of entries) {
     if (marker !== undefined) {
       // Readers of committed messages get no abort marker, also where nothing was written.
-      if (!marker.isCommit && base < settledEnd && base >= filedEnd) aborted.add(`${producerId} from ${open.get(producerId) ?? base} to ${base}`)
+      if (!marker.isCommit && base < settledEnd && base >= filedEnd) {
+        aborted.add(`${producerId} from ${open.get(producerId) ?? base} to ${base}`)
+      }
       open.delete(producerId)
       numbers.set(producerId, marker.number)
     } else if (isTransactional && !open.has(producerId)) open.set(producerId, base)
@@ -35,7 +49,9 @@ export function transactionsIn (entries: readonly Entry[], settledEnd: number, f
 }
 
 /** What a partition's snapshot says, with the offset below which its markers count for good; undefined: of no transaction. */
-export function transactionsOf (snapshot: Uint8Array): TransactionsSeen & { readonly settledEnd: number, readonly filedEnd: number } | undefined {
+export function transactionsOf (
+  snapshot: Uint8Array
+): TransactionsSeen & { readonly settledEnd: number, readonly filedEnd: number } | undefined {
   const [form, producers, , transactions] = ownerIn(snapshot)
   if (form !== 'partition-2') return undefined
   const [settledEnd, rows, ranges, filedEnd] = transactions as Saved
@@ -44,6 +60,8 @@ export function transactionsOf (snapshot: Uint8Array): TransactionsSeen & { read
   const aborted = new Set<string>()
   for (let i = 0; i < ranges.length; i += 3) aborted.add(`${ranges[i]} from ${ranges[i + 1]} to ${ranges[i + 2]}`)
   const [, ...known] = decode<[number, ...SavedProducer[]]>(producers as Uint8Array)
-  const numbers = new Map(known.flatMap(([id, , , , , ended = []]): Array<[number, number]> => ended.length === 0 ? [] : [[id, ended[0]!]]))
+  const numbers = new Map(
+    known.flatMap(([id, , , , , ended = []]): Array<[number, number]> => ended.length === 0 ? [] : [[id, ended[0]!]])
+  )
   return { settledEnd, filedEnd, open, aborted, numbers }
 }

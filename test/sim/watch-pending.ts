@@ -6,9 +6,9 @@ import type { PendingStore } from '../../src/pending/store.ts'
 import { Replica } from '../../src/replica/replica.ts'
 
 export interface PendingEvents {
-  folded (log: Log, store: PendingStore): void
+  folded(log: Log, store: PendingStore): void
   /** A file of rows is written, which is right from `end` on. */
-  rowsSaved (log: Log, end: number, bytes: Uint8Array): void
+  rowsSaved(log: Log, end: number, bytes: Uint8Array): void
 }
 
 /** @returns how to take the wrapping off again */

@@ -8,8 +8,18 @@ import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/log/log.ts'
 import { segmentPath } from '../../src/log/segment.ts'
 import {
-  baseOffsetOf, baseSequenceOf, batchBytesOf, batchPrefixBytes, crcOf, isControl, isTransactional, leaderEpochOf, lastOffsetDeltaOf, producerEpochOf,
-  producerIdOf, validateStoredBatch
+  baseOffsetOf,
+  baseSequenceOf,
+  batchBytesOf,
+  batchPrefixBytes,
+  crcOf,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf,
+  validateStoredBatch
 } from '../../src/record/record-batch.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
@@ -70,12 +80,12 @@ export class Watch {
     this.#told = listenersOf(this.#invariants)
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
-      if (group !== undefined) for (const invariant of this.#told.acknowledged) invariant.acknowledged(group, batch)
+      if (group !== undefined) { for (const invariant of this.#told.acknowledged) invariant.acknowledged(group, batch) }
     }
     this.onBatch = (topicId, partition, baseOffset, crc) => {
       this.#kept.add(topicId)
       const group = this.#byKey.get(`${topicId}-${partition}`)
-      if (group !== undefined) for (const invariant of this.#told.read) invariant.read(group, baseOffset, crc)
+      if (group !== undefined) { for (const invariant of this.#told.read) invariant.read(group, baseOffset, crc) }
     }
   }
 
@@ -112,7 +122,11 @@ export class Watch {
     let index = 0
     for (const group of this.#groups.values()) {
       const replica = group.replicas.get(broker)
-      if (replica !== undefined) states.push(`${index} ${replica.role[0]!.toUpperCase()}${replica.term} ${replica.highWatermark}/${replica.logEnd}`)
+      if (replica !== undefined) {
+        states.push(
+          `${index} ${replica.role[0]!.toUpperCase()}${replica.term} ${replica.highWatermark}/${replica.logEnd}`
+        )
+      }
       index++
     }
     return states.join('  ')
@@ -129,12 +143,12 @@ export class Watch {
       const seen: LogReplay | undefined = replay === undefined
         ? undefined
         : {
-            ...replay,
-            snapshot: (bytes, offset) => {
-              snapshot = new Uint8Array(bytes)
-              replay.snapshot(bytes, offset)
-            }
+          ...replay,
+          snapshot: (bytes, offset) => {
+            snapshot = new Uint8Array(bytes)
+            replay.snapshot(bytes, offset)
           }
+        }
       const opened = await open.call(Log, options, seen)
       if (opened.state === 'ready') watch.#opened(opened.log, options.disk, snapshot)
       return opened
@@ -185,7 +199,9 @@ export class Watch {
     HardStateStore.prototype.save = function (group, state, saved) {
       const broker = brokerOf.get(this)
       save.call(this, group, state, error => {
-        if (error === undefined && broker !== undefined) for (const invariant of watch.#told.voteSaved) invariant.voteSaved(broker, group, state)
+        if (error === undefined && broker !== undefined) {
+          for (const invariant of watch.#told.voteSaved) invariant.voteSaved(broker, group, state)
+        }
         saved(error)
       })
     }
@@ -212,7 +228,9 @@ export class Watch {
       },
       rowsSaved: (log, end, bytes) => {
         const view = this.#byLog.get(log)
-        if (view !== undefined) for (const invariant of this.#told.rowsSaved) invariant.rowsSaved(view.group, view, end, bytes)
+        if (view !== undefined) {
+          for (const invariant of this.#told.rowsSaved) invariant.rowsSaved(view.group, view, end, bytes)
+        }
       }
     })
     this.#restore = () => {
@@ -311,7 +329,10 @@ export class Watch {
         // Zeros that were written ahead may stay behind the last batch of a closed segment.
         if (batchBytesOf(bytes, at) === batchPrefixBytes) break
         if (validateStoredBatch(bytes, at, segment.writtenSize) !== 0) {
-          this.#world.violate('DiskIsSound', `broker ${broker.number}, ${name}: segment ${segment.base} holds no sound batch at ${at}`)
+          this.#world.violate(
+            'DiskIsSound',
+            `broker ${broker.number}, ${name}: segment ${segment.base} holds no sound batch at ${at}`
+          )
           return
         }
         view.add(entryOf(bytes, at, baseOffsetOf(bytes, at), leaderEpochOf(bytes, at)))
@@ -320,8 +341,14 @@ export class Watch {
     group.replicas.set(broker.number, view)
     this.#byLog.set(log, view)
     for (const invariant of this.#told.opened) invariant.opened(group, view, before)
-    if (snapshot !== undefined) for (const invariant of this.#told.restored) invariant.restored(group, view, snapshot)
-    for (const entry of view.entries) for (const invariant of this.#told.appended) invariant.appended(group, view, entry)
+    if (snapshot !== undefined) {
+      for (const invariant of this.#told.restored) {
+        invariant.restored(group, view, snapshot)
+      }
+    }
+    for (const entry of view.entries) {
+      for (const invariant of this.#told.appended) invariant.appended(group, view, entry)
+    }
   }
 
   #appended (view: ReplicaView, entry: Entry): void {
@@ -345,8 +372,17 @@ export class Watch {
     const view = this.#byLog.get(log)
     if (view === undefined) return
     if (message.kind === 'timeout-now') view.group.transferred = true
-    if (message.kind === 'reset-log') for (const invariant of this.#told.reset) invariant.reset(view.group, view.broker, message.state)
-    this.#world.tell('raft', view.broker, () => `${view.group.name} ${JSON.stringify(message, (key, value) => key === 'batches' || key === 'state' ? value.length : value)}`)
+    if (message.kind === 'reset-log') {
+      for (const invariant of this.#told.reset) invariant.reset(view.group, view.broker, message.state)
+    }
+    this.#world.tell(
+      'raft',
+      view.broker,
+      () =>
+        `${view.group.name} ${
+          JSON.stringify(message, (key, value) => key === 'batches' || key === 'state' ? value.length : value)
+        }`
+    )
   }
 
   #observe (replica: Replica): void {
@@ -359,13 +395,22 @@ export class Watch {
       view.version = configurations.version
       view.configurations = [...configurations.entries]
       const { voters, outgoing, learners } = configurations.current
-      this.#world.note('members', view.broker, () => `${view.group.name} voters ${voters.join(' ')}${outgoing.length > 0 ? `, outgoing ${outgoing.join(' ')}` : ''}${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''} at ${configurations.offset}`)
+      this.#world.note(
+        'members',
+        view.broker,
+        () =>
+          `${view.group.name} voters ${voters.join(' ')}${
+            outgoing.length > 0 ? `, outgoing ${outgoing.join(' ')}` : ''
+          }${learners.length > 0 ? `, learners ${learners.join(' ')}` : ''} at ${configurations.offset}`
+      )
     }
     if (!view.hasMoved(replica)) return
     const { role, term, highWatermark, durableEnd } = view
     if (replica.log.logEndOffset < view.logEnd) this.#cut.add(view)
     view.take(replica)
-    for (const invariant of this.#told.moved) invariant.moved(view.group, view, { role, term, highWatermark, durableEnd, configurations: before })
+    for (const invariant of this.#told.moved) {
+      invariant.moved(view.group, view, { role, term, highWatermark, durableEnd, configurations: before })
+    }
     const takesLead = view.role === 'leader' && role !== 'leader'
     if (takesLead) view.group.transferred = false
     // What was cut off is out of the state, too, as soon as the log takes something again.

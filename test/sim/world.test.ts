@@ -10,7 +10,9 @@ t.setTimeout(400_000)
 t.test('promises settle within an event', async t => {
   await fromLoop(() => {
     let steps = 0
-    const walk = async (): Promise<void> => { for (let i = 0; i < 100; i++) steps = await Promise.resolve(i + 1) }
+    const walk = async (): Promise<void> => {
+      for (let i = 0; i < 100; i++) steps = await Promise.resolve(i + 1)
+    }
     walk().catch(() => {})
     settlePromises()
     t.equal(steps, 100)
@@ -22,7 +24,9 @@ t.test('nothing happens to a run that is over; what a paused one missed happens 
     const world = new World(1)
     const life = new Life(1, 1)
     const seen: string[] = []
-    const plan = (ms: number, name: string): void => { world.plan(ms, name, life, () => seen.push(`${name} at ${world.nowMs}`)) }
+    const plan = (ms: number, name: string): void => {
+      world.plan(ms, name, life, () => seen.push(`${name} at ${world.nowMs}`))
+    }
     plan(1, 'a')
     plan(2, 'b')
     plan(3, 'c')
@@ -83,7 +87,7 @@ t.test('a timer of a clock that goes wrong is never early by that clock', async 
   }
 })
 
-t.test('streams of chance are each their own, and the seed\'s', async t => {
+t.test("streams of chance are each their own, and the seed's", async t => {
   const draw = (seed: number, name: string): number[] => {
     const chance = new World(seed).chance(name)
     return [chance.next(), chance.next()]

@@ -14,13 +14,25 @@ const moves = 6
 t.test('streams told from every thread arrive in order, each item once', async t => {
   const board = new Int32Array(new SharedArrayBuffer(256))
   const supervisor = await Supervisor.start({
-    threads: 3, program: new URL('program.ts', import.meta.url), init: { board: board.buffer }, edge: { type: 'network' }, ringBytes: 4096
+    threads: 3,
+    program: new URL('program.ts', import.meta.url),
+    init: { board: board.buffer },
+    edge: { type: 'network' },
+    ringBytes: 4096
   })
   t.teardown(async () => await supervisor.close())
-  const sink = await supervisor.place('sink', { type: 'sink', received, errors, expected } satisfies SinkSpec as never, thread(0))
+  const sink = await supervisor.place(
+    'sink',
+    { type: 'sink', received, errors, expected } satisfies SinkSpec as never,
+    thread(0)
+  )
   const count = 6000
   for (let stream = 0; stream < 3; stream++) {
-    await supervisor.place(`stream-${stream}`, { type: 'stream', target: sink, count, stream, sent } satisfies StreamSpec as never, thread(stream))
+    await supervisor.place(
+      `stream-${stream}`,
+      { type: 'stream', target: sink, count, stream, sent } satisfies StreamSpec as never,
+      thread(stream)
+    )
   }
   for (let move = 1; move <= moves; move++) {
     await reached(board, sent, Math.floor(3 * count * move / (moves + 2)))
@@ -35,12 +47,26 @@ t.test('streams told from every thread arrive in order, each item once', async t
 t.test('requests are answered, or refused and sent again, across moves', async t => {
   const board = new Int32Array(new SharedArrayBuffer(256))
   const supervisor = await Supervisor.start({
-    threads: 2, program: new URL('program.ts', import.meta.url), init: { board: board.buffer }, edge: { type: 'network' }, ringBytes: 4096
+    threads: 2,
+    program: new URL('program.ts', import.meta.url),
+    init: { board: board.buffer },
+    edge: { type: 'network' },
+    ringBytes: 4096
   })
   t.teardown(async () => await supervisor.close())
   const echo = await supervisor.place('echo', { type: 'echo' }, thread(0))
   const flood: FloodSpec = {
-    type: 'flood', target: echo, count: 1_000_000, sizeMax: 600, seed: 1, window: 8, pauses: 0.05, retry: true, answers: 0, errors: 1, undelivered: 2
+    type: 'flood',
+    target: echo,
+    count: 1_000_000,
+    sizeMax: 600,
+    seed: 1,
+    window: 8,
+    pauses: 0.05,
+    retry: true,
+    answers: 0,
+    errors: 1,
+    undelivered: 2
   }
   await supervisor.place('flood-0', flood, thread(0))
   await supervisor.place('flood-1', { ...flood, answers: 3, seed: 2 } as FloodSpec, thread(1))

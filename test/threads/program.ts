@@ -6,7 +6,9 @@ import type { Actor, Outbox, Reply, Request } from '../../src/runtime/actor.ts'
 import type { MessageCodec } from '../../src/runtime/codec.ts'
 import type { ActorSpec, Program } from '../../src/runtime/program.ts'
 
-export interface Init { readonly board: SharedArrayBuffer }
+export interface Init {
+  readonly board: SharedArrayBuffer
+}
 
 /** Words of the board; each actor of a test gets one of its own to count up. */
 export function post (board: Int32Array, word: number, count = 1): void {
@@ -30,8 +32,16 @@ export async function reached (board: Int32Array, word: number, goal: number, wa
   }
 }
 
-export interface Data extends Request { readonly kind: 'data', readonly sequence: number, readonly bytes: Uint8Array }
-export interface Echoed extends Reply { readonly kind: 'echoed', readonly sequence: number, readonly bytes: Uint8Array }
+export interface Data extends Request {
+  readonly kind: 'data'
+  readonly sequence: number
+  readonly bytes: Uint8Array
+}
+export interface Echoed extends Reply {
+  readonly kind: 'echoed'
+  readonly sequence: number
+  readonly bytes: Uint8Array
+}
 
 const dataCodec: MessageCodec<Data> = {
   kind: 'data',
@@ -117,7 +127,8 @@ class Flood implements Actor {
         this.#sent--
         out.timer(5, { kind: 'go-on' })
         break
-      case 'go-on': this.#send(out)
+      case 'go-on':
+        this.#send(out)
     }
   }
 
@@ -141,14 +152,18 @@ class Echo implements Actor {
         out.tell(replyTo, { kind: 'echoed', correlation, sequence, bytes } as Echoed)
         break
       }
-      case 'throw': throw new Error('told to throw')
-      case 'spin': for (;;);
-      case 'hog': for (;;) this.#eat()
+      case 'throw':
+        throw new Error('told to throw')
+      case 'spin':
+        for (;;);
+      case 'hog':
+        for (;;) this.#eat()
       case 'nibble':
         for (let i = 0; i < 2_000; i++) this.#eat()
         out.timer(0, message)
         break
-      case 'exit': process.exit(3)
+      case 'exit':
+        process.exit(3)
     }
   }
 
@@ -157,7 +172,11 @@ class Echo implements Actor {
   }
 }
 
-export interface PokeSpec extends ActorSpec { readonly type: 'poke', readonly target: ActorId, readonly message: Message }
+export interface PokeSpec extends ActorSpec {
+  readonly type: 'poke'
+  readonly target: ActorId
+  readonly message: Message
+}
 
 export interface StreamSpec extends ActorSpec {
   readonly type: 'stream'
@@ -218,7 +237,12 @@ class Sink implements Actor {
   }
 }
 
-export interface SlowSpec extends ActorSpec { readonly type: 'slow', readonly closeMs: number, readonly opened: number, readonly closed: number }
+export interface SlowSpec extends ActorSpec {
+  readonly type: 'slow'
+  readonly closeMs: number
+  readonly opened: number
+  readonly closed: number
+}
 
 export const program: Program<Init> = {
   codecs: [dataCodec],
@@ -229,7 +253,10 @@ export const program: Program<Init> = {
         network: async () => ({ receive: () => {} }),
         echo: async () => new Echo(),
         flood: async (spec: FloodSpec) => new Flood(spec, board),
-        poke: async ({ target, message }: PokeSpec) => ({ started: out => out.tell(target, message), receive: () => {} }),
+        poke: async ({ target, message }: PokeSpec) => ({
+          started: out => out.tell(target, message),
+          receive: () => {}
+        }),
         stream: async (spec: StreamSpec) => new Stream(spec, board),
         sink: async (spec: SinkSpec) => new Sink(spec, board),
         slow: async ({ closeMs, opened, closed }: SlowSpec) => {

@@ -9,7 +9,9 @@ const answers = 0
 const errors = 1
 const undelivered = 2
 
-async function start (options: Partial<SupervisorOptions> = {}): Promise<{ supervisor: Supervisor, board: Int32Array }> {
+async function start (
+  options: Partial<SupervisorOptions> = {}
+): Promise<{ supervisor: Supervisor, board: Int32Array }> {
   const board = new SharedArrayBuffer(256)
   const supervisor = await Supervisor.start({
     threads: 2,
@@ -25,13 +27,27 @@ async function start (options: Partial<SupervisorOptions> = {}): Promise<{ super
 }
 
 const flood = (target: ActorId, more: Partial<FloodSpec> = {}): FloodSpec => ({
-  type: 'flood', target, count: 3000, sizeMax: 1200, seed: 1, window: 40, pauses: 0, retry: false, answers, errors, undelivered, ...more
+  type: 'flood',
+  target,
+  count: 3000,
+  sizeMax: 1200,
+  seed: 1,
+  window: 40,
+  pauses: 0,
+  retry: false,
+  answers,
+  errors,
+  undelivered,
+  ...more
 })
 
 async function crossTraffic (t: Test, options: Partial<SupervisorOptions>, more: Partial<FloodSpec>): Promise<void> {
   const { supervisor, board } = await start(options)
   t.teardown(async () => await supervisor.close())
-  const echoes = [await supervisor.place('echo-0', { type: 'echo' }, thread(0)), await supervisor.place('echo-1', { type: 'echo' }, thread(1))]
+  const echoes = [
+    await supervisor.place('echo-0', { type: 'echo' }, thread(0)),
+    await supervisor.place('echo-1', { type: 'echo' }, thread(1))
+  ]
   const count = more.count ?? 3000
   await Promise.all([0, 1].map(async n => {
     await supervisor.place(`flood-${n}`, flood(echoes[1 - n]!, { ...more, seed: n + 1 }), thread(n))

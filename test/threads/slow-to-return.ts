@@ -10,7 +10,9 @@ export const program: Program = {
   ...base,
   open: async context => {
     const board = new Int32Array((context.init as { board: SharedArrayBuffer }).board)
-    if (context.thread === context.threads - 1 && Atomics.add(board, opened, 1) > 0) await new Promise(resolve => setTimeout(resolve, openMs))
+    if (context.thread === context.threads - 1 && Atomics.add(board, opened, 1) > 0) {
+      await new Promise(resolve => setTimeout(resolve, openMs))
+    }
     return await base.open(context)
   }
 }

@@ -11,7 +11,12 @@ t.setTimeout(600_000)
 
 const thread = (n: number): ThreadIndex => n as ThreadIndex
 
-interface Setup { supervisor: Supervisor, board: Int32Array, events: RuntimeEvent[], heard: EventEmitter }
+interface Setup {
+  supervisor: Supervisor
+  board: Int32Array
+  events: RuntimeEvent[]
+  heard: EventEmitter
+}
 
 async function start (t: Test, options: Partial<SupervisorOptions> = {}): Promise<Setup> {
   const board = new SharedArrayBuffer(256)
@@ -36,14 +41,29 @@ async function start (t: Test, options: Partial<SupervisorOptions> = {}): Promis
 
 /** Keeps asking, and asks again what could not be delivered. Its board words are `first` to `first + 2`. */
 const flood = (target: ActorId, first: number, count: number): FloodSpec => ({
-  type: 'flood', target, count, sizeMax: 600, seed: first + 1, window: 8, pauses: 0.05, retry: true, answers: first, errors: first + 1, undelivered: first + 2
+  type: 'flood',
+  target,
+  count,
+  sizeMax: 600,
+  seed: first + 1,
+  window: 8,
+  pauses: 0.05,
+  retry: true,
+  answers: first,
+  errors: first + 1,
+  undelivered: first + 2
 })
 
 /**
  * Thread 1 breaks while an actor on thread 0 talks to one on thread 1, and two on thread 0 talk to each other.
  * Whoever waited for thread 1 is told, and gets all answers in the end.
  */
-async function breakThread (t: Test, how: string, kinds: readonly string[], options: Partial<SupervisorOptions> = {}): Promise<Setup> {
+async function breakThread (
+  t: Test,
+  how: string,
+  kinds: readonly string[],
+  options: Partial<SupervisorOptions> = {}
+): Promise<Setup> {
   const setup = await start(t, options)
   const { supervisor, board, events, heard } = setup
   const near = await supervisor.place('near', { type: 'echo' }, thread(0))
@@ -52,7 +72,11 @@ async function breakThread (t: Test, how: string, kinds: readonly string[], opti
   await supervisor.place('flood-far', flood(far, 4, 1_000_000), thread(0))
   await reached(board, 4, 100)
   const replaced = once(heard, 'thread-replaced')
-  await supervisor.place('poke', { type: 'poke', target: far, message: { kind: how } } satisfies PokeSpec as never, thread(0))
+  await supervisor.place(
+    'poke',
+    { type: 'poke', target: far, message: { kind: how } } satisfies PokeSpec as never,
+    thread(0)
+  )
   const answered = Atomics.load(board, 0)
   await reached(board, 0, answered + 200)
   t.pass('the other thread keeps answering')
@@ -78,16 +102,20 @@ t.test('a thread that exits in the middle of traffic is replaced', async t => {
 t.test('a thread that exhausts its heap is replaced', async t => {
   const { events } = await breakThread(t, 'nibble', ['thread-exited', 'thread-replaced'], {
     // Collecting garbage to the last also looks like silence, for a while.
-    resourceLimits: { maxOldGenerationSizeMb: 48 }, silentMs: 20_000
+    resourceLimits: { maxOldGenerationSizeMb: 48 },
+    silentMs: 20_000
   })
   // By its own guard, or by Node when the heap grew faster than that looks.
-  t.match(events.find(event => event.kind === 'thread-exited'), { error: { code: /^(RINGMQ_HEAP_FULL|ERR_WORKER_OUT_OF_MEMORY)$/ } })
+  t.match(events.find(event => event.kind === 'thread-exited'), {
+    error: { code: /^(RINGMQ_HEAP_FULL|ERR_WORKER_OUT_OF_MEMORY)$/ }
+  })
 })
 
 t.test('a thread that allocates without end in one go, which no heap limit stops, is silent and terminated', async t => {
   const { events } = await breakThread(t, 'hog', ['thread-silent', 'thread-exited', 'thread-replaced'], {
     // Far below what the process has: silence is taken seriously sooner.
-    silentMs: 2000, rssBytesMax: 1 << 20
+    silentMs: 2000,
+    rssBytesMax: 1 << 20
   })
   t.equal(events.filter(event => event.kind === 'memory-high').length, 1)
 })
@@ -97,7 +125,11 @@ t.test('an actor that throws comes back on its thread, and callers on other thre
   const far = await supervisor.place('far', { type: 'echo' }, thread(1))
   await supervisor.place('flood', flood(far, 0, 1_000_000), thread(0))
   await reached(board, 0, 50)
-  await supervisor.place('poke', { type: 'poke', target: far, message: { kind: 'throw' } } satisfies PokeSpec as never, thread(0))
+  await supervisor.place(
+    'poke',
+    { type: 'poke', target: far, message: { kind: 'throw' } } satisfies PokeSpec as never,
+    thread(0)
+  )
   await reached(board, 2, 1)
   await reached(board, 0, Atomics.load(board, 0) + 50)
   t.equal(board[1], 0)
@@ -120,7 +152,9 @@ t.test('a thread that dies again and again is given up, and its actors are dead'
 })
 
 t.test('a program that cannot be opened fails the start', async t => {
-  await t.rejects(Supervisor.start({ threads: 2, program: new URL('no-such-program.ts', import.meta.url), init: {} }), { name: 'ThreadGone' })
+  await t.rejects(Supervisor.start({ threads: 2, program: new URL('no-such-program.ts', import.meta.url), init: {} }), {
+    name: 'ThreadGone'
+  })
 })
 
 t.test('an unknown actor type is the fault of whoever places it', async t => {
@@ -151,7 +185,9 @@ t.test('an actor that does not end in time is not forgotten: nothing starts in i
 t.test('a stop has time as long as actors close', async t => {
   const { supervisor, board, events } = await start(t, { closeMs: 700 })
   const [opened, closed] = [8, 9]
-  for (let i = 1; i <= 6; i++) await supervisor.place(`slow-${i}`, { type: 'slow', closeMs: 400 * i, opened, closed } satisfies SlowSpec as never)
+  for (let i = 1; i <= 6; i++) {
+    await supervisor.place(`slow-${i}`, { type: 'slow', closeMs: 400 * i, opened, closed } satisfies SlowSpec as never)
+  }
   t.equal(await supervisor.close(), true)
   t.equal(board[closed], 6)
   t.same(events.filter(({ kind }) => kind.startsWith('thread-')), [])
@@ -165,11 +201,19 @@ t.test('a stop says when an actor did not close', async t => {
 
 t.test('an actor that was to end does not come back with its thread', async t => {
   const { supervisor, board, heard } = await start(t, { callMs: 100 })
-  await supervisor.place('slow', { type: 'slow', closeMs: 60_000, opened: 0, closed: 1 } satisfies SlowSpec as never, thread(1))
+  await supervisor.place(
+    'slow',
+    { type: 'slow', closeMs: 60_000, opened: 0, closed: 1 } satisfies SlowSpec as never,
+    thread(1)
+  )
   await t.rejects(supervisor.remove('slow'), { name: 'CallExpired' })
   const far = await supervisor.place('far', { type: 'echo' }, thread(1))
   const replaced = once(heard, 'thread-replaced')
-  await supervisor.place('poke', { type: 'poke', target: far, message: { kind: 'exit' } } satisfies PokeSpec as never, thread(0))
+  await supervisor.place(
+    'poke',
+    { type: 'poke', target: far, message: { kind: 'exit' } } satisfies PokeSpec as never,
+    thread(0)
+  )
   t.match(await replaced, [{ actors: 1 }])
   await supervisor.remove('slow')
   t.equal(supervisor.threadOf('slow'), undefined)
@@ -200,11 +244,19 @@ t.test('a family is spread evenly, though one thread has far more other actors',
 })
 
 t.test('an actor moves while another thread is being replaced, and no thread dies of it', async t => {
-  const { supervisor, board, events, heard } = await start(t, { threads: 3, program: new URL('slow-to-return.ts', import.meta.url), silentMs: 60_000 })
+  const { supervisor, board, events, heard } = await start(t, {
+    threads: 3,
+    program: new URL('slow-to-return.ts', import.meta.url),
+    silentMs: 60_000
+  })
   const echo = await supervisor.place('echo', { type: 'echo' }, thread(0))
   const victim = await supervisor.place('victim', { type: 'echo' }, thread(2))
   const [exited, replaced] = [once(heard, 'thread-exited'), once(heard, 'thread-replaced')]
-  await supervisor.place('poke', { type: 'poke', target: victim, message: { kind: 'exit' } } satisfies PokeSpec as never, thread(0))
+  await supervisor.place(
+    'poke',
+    { type: 'poke', target: victim, message: { kind: 'exit' } } satisfies PokeSpec as never,
+    thread(0)
+  )
   await exited
   await until(() => Atomics.load(board, 60) >= 2)
   await supervisor.move('echo', thread(1))

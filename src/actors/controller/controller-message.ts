@@ -7,15 +7,41 @@ import type { ReplicaMessage } from '../../replica/replica.ts'
 import type { JoinAsked } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'
 import type { RetryPlacement } from './local-replicas.ts'
-import type { BrokerLeaving, ControllerRequest, CreateExpired, ReadMetadata, SubscribeMetadata, SubscribePeers } from './messages.ts'
+import type {
+  BrokerLeaving,
+  ControllerRequest,
+  CreateExpired,
+  ReadMetadata,
+  SubscribeMetadata,
+  SubscribePeers
+} from './messages.ts'
 import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from './placement-messages.ts'
 
-interface ControllerTick extends Message { readonly kind: 'controller-tick' }
+interface ControllerTick extends Message {
+  readonly kind: 'controller-tick'
+}
 export const controllerTick: ControllerTick = { kind: 'controller-tick' }
 
 /** What is answered by the active controller. */
 export type Asked = Exclude<ControllerRequest, BrokerLeaving | ReadMetadata | SubscribeMetadata>
 
 export type ControllerMessage =
-  | ControllerRequest | SubscribePeers | ControllerIn | MemberStatus | LeaderElected | PartitionStarted | PartitionsPlaced | PlacementFailed | PartitionsStopped | PartitionsRemoved
-  | RetryPlacement | GroupsHandedOver | CheckTopics | NameTopics | CreateExpired | JoinAsked | ShutdownHandoverStep | ControllerTick | ReplicaMessage
+  ControllerRequest |
+  SubscribePeers |
+  ControllerIn |
+  MemberStatus |
+  LeaderElected |
+  PartitionStarted |
+  PartitionsPlaced |
+  PlacementFailed |
+  PartitionsStopped |
+  PartitionsRemoved |
+  RetryPlacement |
+  GroupsHandedOver |
+  CheckTopics |
+  NameTopics |
+  CreateExpired |
+  JoinAsked |
+  ShutdownHandoverStep |
+  ControllerTick |
+  ReplicaMessage

@@ -78,22 +78,53 @@ export class Controller implements Actor<ControllerMessage> {
   #reportedReady = false
 
   constructor (options: ControllerOptions) {
-    const { nodeId, member: self, threads, peers, knownPeers, partitionsMax, placer, edges, registration, replica, entries, compaction } = options
+    const {
+      nodeId,
+      member: self,
+      threads,
+      peers,
+      knownPeers,
+      partitionsMax,
+      placer,
+      edges,
+      registration,
+      replica,
+      entries,
+      compaction
+    } = options
     const state = this.#state = entries.machine.state
     if (threads !== undefined) this.#threadPorts.set(self, threads.ports)
     const leaders = this.#leaders = new LeadersTable({ partitionsMax, isKnown: id => state.topics.has(id) })
     this.#options = options
     this.#isClustered = peers.length > 0
-    const replicas = this.#replicas = new LocalReplicas({ placer, self, peers, state, readMetadata: done => this.#metadata.read(done) })
+    const replicas = this.#replicas = new LocalReplicas({
+      placer,
+      self,
+      peers,
+      state,
+      readMetadata: done => this.#metadata.read(done)
+    })
     this.#publisher = new Publisher({
       edges,
       sources: { state, leaders, self: nodeId, actorOf: ({ id }, partition) => replicas.actorOf(id, partition) },
       cluster: () => clusterImage(state, { nodeId, member: self, registration }, this.#leader, this.#threadPorts)
     })
-    this.#gossip = new Gossip({ self, leaders, links: peers[0], others: () => this.#others(), threadPorts: threads?.ports })
+    this.#gossip = new Gossip({
+      self,
+      leaders,
+      links: peers[0],
+      others: () => this.#others(),
+      threadPorts: threads?.ports
+    })
     this.#groupHandover = new GroupHandover({ self, groups: options.groups, state, leaders, replicas })
     this.#forwards = new Forwards(options.chance.uint32())
-    this.#shutdownHandover = new ShutdownHandover({ self, replica, leaders, replicas, mayLead: member => this.#mayLead(member) })
+    this.#shutdownHandover = new ShutdownHandover({
+      self,
+      replica,
+      leaders,
+      replicas,
+      mayLead: member => this.#mayLead(member)
+    })
     this.#peers = new PeerList({ self, links: peers, state, known: knownPeers })
     this.#broker = new SelfRegistration(options, state)
     this.#rejoin = new Rejoin(options)
@@ -118,10 +149,19 @@ export class Controller implements Actor<ControllerMessage> {
     for (const topic of this.#state.topics.values()) this.#met(topic)
     this.#replicas.left(machine.held())
     machine.held = () => this.#replicas.held()
-    machine.observer = { applied: (record, change) => this.#applied(record, change), replaced: before => this.#replaced(before) }
+    machine.observer = {
+      applied: (record, change) => this.#applied(record, change),
+      replaced: before => this.#replaced(before)
+    }
     this.#host.follow(out, now)
     this.#replicas.run(out)
-    for (const links of this.#options.peers) out.tell<RaftGroupsChanged>(links, { kind: 'raft-groups-changed', placed: [{ group: metadataGroupKey, actor: out.self }], removed: [] })
+    for (const links of this.#options.peers) {
+      out.tell<RaftGroupsChanged>(links, {
+        kind: 'raft-groups-changed',
+        placed: [{ group: metadataGroupKey, actor: out.self }],
+        removed: []
+      })
+    }
     this.#peers.tell(out)
     this.#host.started(out)
     if (this.#isClustered) out.timer(this.#options.timing.beatMs, controllerTick)
@@ -131,26 +171,66 @@ export class Controller implements Actor<ControllerMessage> {
     this.#out = out
     this.#now = now
     switch (message.kind) {
-      case 'subscribe-metadata': this.#publisher.subscribe(message, out); break
-      case 'subscribe-peers': this.#subscribePeers(message); break
-      case 'broker-leaving': this.#leave(message); break
-      case 'controller-in': this.#hear(message.from, message.body as BetweenMessage); break
-      case 'member-status': this.#linkChanged(message); break
-      case 'leader-elected': this.#leaderElected(message); break
-      case 'partition-started': this.#tellIntent(message.topicId, message.partition); break
-      case 'partitions-placed': this.#placed(message); break
-      case 'placement-failed': this.#replicas.failed(message, out); break
-      case 'partitions-stopped': this.#replicas.stopped(message, out); break
-      case 'partitions-removed': this.#replicas.removed(message, out); break
-      case 'retry-placement': this.#replicas.retry(message as RetryPlacement, out); break
-      case 'create-expired': this.#creations.expire(message.creation, out); break
-      case 'groups-handed-over': this.#request({ kind: 'open-groups', isLost: message.isLost }, () => {}); break
-      case 'check-topics': tellDeleted(message, this.#state, done => this.#metadata.read(done)); break
-      case 'name-topics': tellNames(message, this.#state, out); break
-      case 'read-metadata': this.#metadata.answer(message, out); break
-      case 'join-asked': this.#joinAsked(message); break
-      case 'shutdown-handover-step': this.#shutdownHandover.step(out, now); break
-      case 'controller-tick': this.#tick(); break
+      case 'subscribe-metadata':
+        this.#publisher.subscribe(message, out)
+        break
+      case 'subscribe-peers':
+        this.#subscribePeers(message)
+        break
+      case 'broker-leaving':
+        this.#leave(message)
+        break
+      case 'controller-in':
+        this.#hear(message.from, message.body as BetweenMessage)
+        break
+      case 'member-status':
+        this.#linkChanged(message)
+        break
+      case 'leader-elected':
+        this.#leaderElected(message)
+        break
+      case 'partition-started':
+        this.#tellIntent(message.topicId, message.partition)
+        break
+      case 'partitions-placed':
+        this.#placed(message)
+        break
+      case 'placement-failed':
+        this.#replicas.failed(message, out)
+        break
+      case 'partitions-stopped':
+        this.#replicas.stopped(message, out)
+        break
+      case 'partitions-removed':
+        this.#replicas.removed(message, out)
+        break
+      case 'retry-placement':
+        this.#replicas.retry(message as RetryPlacement, out)
+        break
+      case 'create-expired':
+        this.#creations.expire(message.creation, out)
+        break
+      case 'groups-handed-over':
+        this.#request({ kind: 'open-groups', isLost: message.isLost }, () => {})
+        break
+      case 'check-topics':
+        tellDeleted(message, this.#state, done => this.#metadata.read(done))
+        break
+      case 'name-topics':
+        tellNames(message, this.#state, out)
+        break
+      case 'read-metadata':
+        this.#metadata.answer(message, out)
+        break
+      case 'join-asked':
+        this.#joinAsked(message)
+        break
+      case 'shutdown-handover-step':
+        this.#shutdownHandover.step(out, now)
+        break
+      case 'controller-tick':
+        this.#tick()
+        break
       default:
         if ('replyTo' in message) this.#ask(message)
         else this.#handleReplica(message)
@@ -181,7 +261,9 @@ export class Controller implements Actor<ControllerMessage> {
   #handleReplica (message: ReplicaMessage): void {
     if (message.kind === 'turn-end') this.#endTurn()
     const event = this.#host.receive(message, this.#out, this.#now)
-    if (event === 'cut') this.#options.note({ refusal: this.#options.replica.log.refusal }, 'the metadata log takes no writes')
+    if (event === 'cut') {
+      this.#options.note({ refusal: this.#options.replica.log.refusal }, 'the metadata log takes no writes')
+    }
   }
 
   #applied (record: MetadataRecord, { topic, partitions, deleted, config, brokers }: Change): void {
@@ -209,7 +291,9 @@ export class Controller implements Actor<ControllerMessage> {
     this.#leaders.forget(topic.id)
     this.#publisher.deleted(topic.id, out)
     this.#creations.settled(topic.id, out)
-    for (const groups of [this.#options.groups, ...this.#replicas.groupActors()]) out.tell<ForgetTopic>(groups, { kind: 'forget-topic', id: topic.id })
+    for (const groups of [this.#options.groups, ...this.#replicas.groupActors()]) {
+      out.tell<ForgetTopic>(groups, { kind: 'forget-topic', id: topic.id })
+    }
   }
 
   #brokersChanged (record: MetadataRecord): void {
@@ -266,7 +350,8 @@ export class Controller implements Actor<ControllerMessage> {
   get #mayServe (): boolean {
     if (!this.#isClustered) return this.#active !== undefined && this.#host.isSettled
     if (this.#broker.isReady && !this.#broker.isFenced) return true
-    return this.#now - this.#startedAt >= this.#options.timing.patienceMs && this.#broker.isMember && !this.#rejoin.isRefused
+    return this.#now - this.#startedAt >= this.#options.timing.patienceMs && this.#broker.isMember &&
+      !this.#rejoin.isRefused
   }
 
   // ---- requests
@@ -276,14 +361,27 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #request (request: ActiveRequest, asked: Answer): void {
-    const answer = awaitLeaders(request, asked, { creations: this.#creations, state: this.#state, isLed: id => this.#isLed(id), startedAt: this.#now, now: () => this.#now })
+    const answer = awaitLeaders(request, asked, {
+      creations: this.#creations,
+      state: this.#state,
+      isLed: id => this.#isLed(id),
+      startedAt: this.#now,
+      now: () => this.#now
+    })
     if (this.#active !== undefined) {
       this.#active.handle(request, answer, this.#out, this.#now)
       return
     }
     if (this.#leader === 0 || this.#leader === this.#options.member) {
       const reason = request.kind === 'join' ? this.#meet(request.body) : undefined
-      answer(refusal(request, reason === undefined ? ErrorCode.NOT_CONTROLLER : ErrorCode.DUPLICATE_RESOURCE, reason ?? 'no active controller is known at this moment'), this.#out)
+      answer(
+        refusal(
+          request,
+          reason === undefined ? ErrorCode.NOT_CONTROLLER : ErrorCode.DUPLICATE_RESOURCE,
+          reason ?? 'no active controller is known at this moment'
+        ),
+        this.#out
+      )
       return
     }
     const forward = this.#forwards.add(request, answer, this.#leader, this.#out, this.#now)
@@ -298,7 +396,9 @@ export class Controller implements Actor<ControllerMessage> {
     const member = memberWith(directoryId, this.#state)
     if (member === undefined) return undefined
     const nodeId = this.#state.nodeOf(member)!
-    if (this.#state.isRetired(member)) return `the data folder of ${name} was that of node ${nodeId}, which has another one now or was removed`
+    if (this.#state.isRetired(member)) {
+      return `the data folder of ${name} was that of node ${nodeId}, which has another one now or was removed`
+    }
     this.#peers.hear([{ member, nodeId, host, port }], this.#out, this.#now)
     return undefined
   }
@@ -310,7 +410,9 @@ export class Controller implements Actor<ControllerMessage> {
 
   #isLed (id: TopicId): boolean {
     const count = this.#state.topics.get(id)?.partitions.length ?? 0
-    for (let partition = 0; partition < count; partition++) if (this.#leaders.get(id, partition) === undefined) return false
+    for (let partition = 0; partition < count; partition++) {
+      if (this.#leaders.get(id, partition) === undefined) return false
+    }
     return count > 0
   }
 
@@ -330,12 +432,24 @@ export class Controller implements Actor<ControllerMessage> {
 
   #hear (from: MemberId, body: BetweenMessage): void {
     switch (body.kind) {
-      case 'forward': this.#forwarded(from, body); break
-      case 'forward-answered': this.#forwards.answered(body, this.#options.entries.appliedEnd, this.#out); break
-      case 'leaders-told': this.#hearLeaders(from, body); break
-      case 'broker-beat': this.#heard(from, body); break
-      case 'hand-over': this.#handOver(body); break
-      case 'take-over': this.#takeOver(body); break
+      case 'forward':
+        this.#forwarded(from, body)
+        break
+      case 'forward-answered':
+        this.#forwards.answered(body, this.#options.entries.appliedEnd, this.#out)
+        break
+      case 'leaders-told':
+        this.#hearLeaders(from, body)
+        break
+      case 'broker-beat':
+        this.#heard(from, body)
+        break
+      case 'hand-over':
+        this.#handOver(body)
+        break
+      case 'take-over':
+        this.#takeOver(body)
+        break
       default: // of a newer program, which knows that there are older ones
     }
   }
@@ -353,7 +467,8 @@ export class Controller implements Actor<ControllerMessage> {
   #forwarded (from: MemberId, { life, number, request }: Forward): void {
     const asked = request as ActiveRequest
     if (asked.kind === 'register-broker' && asked.member !== from) return
-    const answer: Answer = reply => this.#send(from, { kind: 'forward-answered', life, number, reply, endOffset: this.#options.entries.appliedEnd })
+    const answer: Answer = reply =>
+      this.#send(from, { kind: 'forward-answered', life, number, reply, endOffset: this.#options.entries.appliedEnd })
     if (this.#active !== undefined) this.#active.handle(asked, answer, this.#out, this.#now)
     else answer(refusal(asked, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
   }
@@ -366,11 +481,15 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #handOver ({ partitions }: HandOver): void {
-    for (const { topicId, partition, to } of partitions) this.#tellPartition(topicId, partition, { kind: 'transfer-leader', to })
+    for (const { topicId, partition, to } of partitions) {
+      this.#tellPartition(topicId, partition, { kind: 'transfer-leader', to })
+    }
   }
 
   #takeOver ({ partitions }: TakeOverAsked): void {
-    for (const { topicId, partition, term } of partitions) this.#tellPartition(topicId, partition, { kind: 'take-lead', term })
+    for (const { topicId, partition, term } of partitions) {
+      this.#tellPartition(topicId, partition, { kind: 'take-lead', term })
+    }
   }
 
   #tellPartition (topicId: TopicId, partition: number, message: TransferLeader | TakeLead): void {
@@ -389,7 +508,9 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #others (): MemberId[] {
-    return [...this.#state.brokers.values()].map(({ member }) => member).filter(member => member !== this.#options.member)
+    return [...this.#state.brokers.values()].map(({ member }) => member).filter(member =>
+      member !== this.#options.member
+    )
   }
 
   #mayLead (member: MemberId): boolean {
@@ -405,17 +526,30 @@ export class Controller implements Actor<ControllerMessage> {
 
   // ---- leaders
 
-  #leaderElected ({ topicId, partition, term, leader, inSync, voters, joint = false, generation = -1 }: LeaderElected): void {
+  #leaderElected (
+    { topicId, partition, term, leader, inSync, voters, joint = false, generation = -1 }: LeaderElected
+  ): void {
     // Nobody could send it anything yet, and clients would be told to try; it is asked again as soon as it is known.
     const actor = this.#replicas.actorOf(topicId, partition)
     if (actor === noActor) return
     const { member: self, threads } = this.#options
     const word: LeaderWord = {
-      topicId, partition, term, leader: leader ?? self, inSync: inSync ?? [self], voters: voters ?? [self], joint, generation, saidAt: this.#now, thread: threads?.threadOf(actor)
+      topicId,
+      partition,
+      term,
+      leader: leader ?? self,
+      inSync: inSync ?? [self],
+      voters: voters ?? [self],
+      joint,
+      generation,
+      saidAt: this.#now,
+      thread: threads?.threadOf(actor)
     }
     if (this.#learn(word)) this.#gossip.add(word, this.#out)
     // It has restarted since it was told.
-    if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) this.#tellIntent(topicId, partition)
+    if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) {
+      this.#tellIntent(topicId, partition)
+    }
   }
 
   #tellIntent (topicId: TopicId, partition: number): void {
@@ -445,7 +579,9 @@ export class Controller implements Actor<ControllerMessage> {
 
   /** Publishes what has changed; who waits for the leaders of new partitions is answered then. */
   #publish (): void {
-    for (const id of this.#publisher.publish(this.#out)) if (this.#creations.count > 0 && this.#isLed(id)) this.#creations.settled(id, this.#out)
+    for (const id of this.#publisher.publish(this.#out)) {
+      if (this.#creations.count > 0 && this.#isLed(id)) this.#creations.settled(id, this.#out)
+    }
   }
 
   #tick (): void {

@@ -63,28 +63,45 @@ export interface AwaitLeaders {
 }
 
 /** An answer that waits, where partitions are created, until this broker knows their leaders; any other request's is `answer` itself. */
-export function awaitLeaders (request: ActiveRequest, answer: Answer, { creations, state, isLed, startedAt, now }: AwaitLeaders): Answer {
+export function awaitLeaders (
+  request: ActiveRequest,
+  answer: Answer,
+  { creations, state, isLed, startedAt, now }: AwaitLeaders
+): Answer {
   if (!creates(request)) return answer
   return (reply, out) => {
     const waiting = new Set(createdBy(reply, state).filter(id => !isLed(id)))
     const waitMs = Math.max(0, startedAt + request.timeoutMs - now())
-    creations.add({ waiting, done: (late, out) => answer(late.size === 0 ? reply : lateReply(reply, late), out) }, waitMs, out)
+    creations.add(
+      { waiting, done: (late, out) => answer(late.size === 0 ? reply : lateReply(reply, late), out) },
+      waitMs,
+      out
+    )
   }
 }
 
-function creates (request: ActiveRequest): request is Extract<ActiveRequest, { kind: 'create-topics' | 'create-internal-topic' | 'create-partitions' }> {
+function creates (
+  request: ActiveRequest
+): request is Extract<ActiveRequest, { kind: 'create-topics' | 'create-internal-topic' | 'create-partitions' }> {
   switch (request.kind) {
-    case 'create-internal-topic': return true
+    case 'create-internal-topic':
+      return true
     case 'create-topics':
-    case 'create-partitions': return !request.validateOnly
-    default: return false
+    case 'create-partitions':
+      return !request.validateOnly
+    default:
+      return false
   }
 }
 
 function createdBy (reply: PlainReply, state: MetadataState): TopicId[] {
-  if (reply.kind === 'topics-created') return reply.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map(({ id }) => id)
+  if (reply.kind === 'topics-created') {
+    return reply.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map(({ id }) => id)
+  }
   if (reply.kind !== 'partitions-created') return []
-  return reply.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).flatMap(({ name }) => state.topicByName(name)?.id ?? [])
+  return reply.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).flatMap(({ name }) =>
+    state.topicByName(name)?.id ?? []
+  )
 }
 
 /** Partitions that were added to a topic are there: its others may have been without a leader all the time. */
@@ -92,8 +109,14 @@ function lateReply (reply: PlainReply, late: ReadonlySet<TopicId>): PlainReply {
   if (reply.kind !== 'topics-created') return reply
   return {
     ...reply,
-    results: reply.results.map(result => late.has(result.id)
-      ? { ...result, errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'the topic is created; its partitions have no leaders yet' }
-      : result)
+    results: reply.results.map(result =>
+      late.has(result.id)
+        ? {
+          ...result,
+          errorCode: ErrorCode.REQUEST_TIMED_OUT,
+          errorMessage: 'the topic is created; its partitions have no leaders yet'
+        }
+        : result
+    )
   }
 }

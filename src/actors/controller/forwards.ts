@@ -57,14 +57,19 @@ export class Forwards {
     const open = life === this.#life ? this.#open.get(number) : undefined
     if (open === undefined) return
     const answer = reply as PlainReply
-    open.reply = { reply: answer.kind === 'not-known' ? refusal(open.request, answer.errorCode, answer.errorMessage) : answer, endOffset }
+    open.reply = {
+      reply: answer.kind === 'not-known' ? refusal(open.request, answer.errorCode, answer.errorMessage) : answer,
+      endOffset
+    }
     if (endOffset <= replayedEnd) this.#finish(number, open, open.reply.reply, out)
   }
 
   /** This broker has replayed more: answers that waited for it go out. */
   replayed (replayedEnd: Offset, out: Outbox): void {
     for (const [number, open] of this.#open) {
-      if (open.reply !== undefined && open.reply.endOffset <= replayedEnd) this.#finish(number, open, open.reply.reply, out)
+      if (open.reply !== undefined && open.reply.endOffset <= replayedEnd) {
+        this.#finish(number, open, open.reply.reply, out)
+      }
     }
   }
 
@@ -72,7 +77,16 @@ export class Forwards {
   lost (member: MemberId, out: Outbox): void {
     for (const [number, open] of this.#open) {
       if (open.to !== member || open.reply !== undefined) continue
-      this.#finish(number, open, refusal(open.request, ErrorCode.NOT_CONTROLLER, 'the controller was lost before it answered; it may have done what was asked'), out)
+      this.#finish(
+        number,
+        open,
+        refusal(
+          open.request,
+          ErrorCode.NOT_CONTROLLER,
+          'the controller was lost before it answered; it may have done what was asked'
+        ),
+        out
+      )
     }
   }
 
@@ -81,7 +95,17 @@ export class Forwards {
       if (open.deadline > now) continue
       // An answer that waits for this broker alone is true all the same; but that of a read says that this broker has replayed so far.
       const reply = open.request.kind === 'read-metadata' ? undefined : open.reply?.reply
-      this.#finish(number, open, reply ?? refusal(open.request, ErrorCode.REQUEST_TIMED_OUT, 'the controller did not answer in time; it may have done what was asked'), out)
+      this.#finish(
+        number,
+        open,
+        reply ??
+          refusal(
+            open.request,
+            ErrorCode.REQUEST_TIMED_OUT,
+            'the controller did not answer in time; it may have done what was asked'
+          ),
+        out
+      )
     }
   }
 

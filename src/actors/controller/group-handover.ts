@@ -34,7 +34,9 @@ export interface GroupsOpened {
 }
 
 /** The topic that groups in memory are to go into, and who has them; undefined: there are no such groups. */
-export function closedGroups (state: MetadataState): { readonly topic: TopicState, readonly holder: MemberId } | undefined {
+export function closedGroups (
+  state: MetadataState
+): { readonly topic: TopicState, readonly holder: MemberId } | undefined {
   const topic = state.topicByName(groupsTopic.name)
   return topic !== undefined && isClosed(topic) ? { topic, holder: topic.partitions[0]!.initial[0]! } : undefined
 }
@@ -68,9 +70,15 @@ export class GroupHandover {
     if (closed?.holder !== self) return
     const { topic } = closed
     const to = replicas.groupActors()
-    const isComplete = to.length === topic.partitions.length && topic.partitions.every((_, partition) => leaders.get(topic.id, partition)?.leader === self)
+    const isComplete = to.length === topic.partitions.length &&
+      topic.partitions.every((_, partition) => leaders.get(topic.id, partition)?.leader === self)
     this.#incompleteSince = isComplete ? undefined : this.#incompleteSince ?? now
     if (!isComplete && now - this.#incompleteSince! < patienceMs) return
-    out.tell<HandOverGroups>(groups, { kind: 'hand-over-groups', replyTo: out.self, correlation: 0, to: isComplete ? to : [] })
+    out.tell<HandOverGroups>(groups, {
+      kind: 'hand-over-groups',
+      replyTo: out.self,
+      correlation: 0,
+      to: isComplete ? to : []
+    })
   }
 }

@@ -1,7 +1,14 @@
 /** The cluster as network actors see it: metadata, leaders and what runs here, put together by node instead of by member. */
 import type { ActorId, MemberId, NodeId, TopicId } from '../../base/domain/ids.ts'
 import type { Leadership, LeadersTable } from './leaders-table.ts'
-import { noNode, type BrokerImage, type BrokerRegistration, type ClusterImage, type PartitionImage, type TopicImage } from './messages.ts'
+import {
+  noNode,
+  type BrokerImage,
+  type BrokerRegistration,
+  type ClusterImage,
+  type PartitionImage,
+  type TopicImage
+} from './messages.ts'
 import type { Members } from './metadata/record.ts'
 import type { Assignment, BrokerState, MetadataState, TopicState } from './metadata/state.ts'
 
@@ -14,10 +21,21 @@ export interface ImageSources {
 
 export function topicImage (topic: TopicState, sources: ImageSources): TopicImage {
   const { id, name, config, partitions, slots } = topic
-  return { id, name, config, partitions: partitions.map((assignment, partition) => partitionImage(topic, partition, assignment, sources)), ...slots === undefined ? {} : { slots } }
+  return {
+    id,
+    name,
+    config,
+    partitions: partitions.map((assignment, partition) => partitionImage(topic, partition, assignment, sources)),
+    ...slots === undefined ? {} : { slots }
+  }
 }
 
-function partitionImage (topic: TopicState, partition: number, assignment: Assignment, { state, leaders, self, actorOf }: ImageSources): PartitionImage {
+function partitionImage (
+  topic: TopicState,
+  partition: number,
+  assignment: Assignment,
+  { state, leaders, self, actorOf }: ImageSources
+): PartitionImage {
   const leadership = presentLeadership(topic.id, partition, state, leaders)
   const nodes = nodesOf(assignment, state)
   const isThere = (node: NodeId): boolean => !(state.brokers.get(node)?.fenced ?? node !== self)
@@ -30,13 +48,20 @@ function partitionImage (topic: TopicState, partition: number, assignment: Assig
     leader: isThere(leader) ? leader : noNode,
     thread: leadership?.thread,
     ...nodes,
-    isr: leadership === undefined ? [] : nodes.replicas.filter(node => leadership.inSync.some(member => nodeOf(member, state) === node)),
+    isr: leadership === undefined
+      ? []
+      : nodes.replicas.filter(node => leadership.inSync.some(member => nodeOf(member, state) === node)),
     offline: nodes.replicas.filter(node => !isThere(node))
   }
 }
 
 /** Who leads, and who is in sync: folders that others have replaced, or brokers that were struck off, neither are nor do any more. */
-export function presentLeadership (id: TopicId, partition: number, state: MetadataState, leaders: LeadersTable): Leadership | undefined {
+export function presentLeadership (
+  id: TopicId,
+  partition: number,
+  state: MetadataState,
+  leaders: LeadersTable
+): Leadership | undefined {
   const leadership = leaders.get(id, partition)
   if (leadership === undefined || state.isRetired(leadership.leader)) return undefined
   return leadership.inSync.some(member => state.isRetired(member))
@@ -51,7 +76,10 @@ export interface Nodes {
 }
 
 /** A node that exchanges one folder for another neither comes nor goes. */
-export function nodesOf ({ replicas, adding, removing }: Pick<Assignment, 'replicas' | 'adding' | 'removing'>, state: MetadataState): Nodes {
+export function nodesOf (
+  { replicas, adding, removing }: Pick<Assignment, 'replicas' | 'adding' | 'removing'>,
+  state: MetadataState
+): Nodes {
   const comes = toNodes(adding, state)
   const goes = toNodes(removing, state)
   return {
@@ -84,19 +112,34 @@ export interface Self {
  * @param controller   the active one's member; 0: none is known
  * @param threadPorts  by member, see {@link BrokerImage}
  */
-export function clusterImage (state: MetadataState, self: Self, controller: MemberId, threadPorts: ReadonlyMap<MemberId, readonly number[]>): ClusterImage {
+export function clusterImage (
+  state: MetadataState,
+  self: Self,
+  controller: MemberId,
+  threadPorts: ReadonlyMap<MemberId, readonly number[]>
+): ClusterImage {
   const brokers = [...state.brokers.values()].filter(({ nodeId }) => nodeId !== self.nodeId).map(brokerImage)
   const own = state.brokers.get(self.nodeId)
   // What is registered may be of the last run: this broker knows better where it is reached.
-  brokers.push(brokerImage({ ...self.registration, nodeId: self.nodeId, member: self.member, fenced: own?.fenced ?? false }))
+  brokers.push(
+    brokerImage({ ...self.registration, nodeId: self.nodeId, member: self.member, fenced: own?.fenced ?? false })
+  )
   return {
-    brokers: brokers.toSorted((a, b) => a.nodeId - b.nodeId).map(broker => ({ ...broker, threadPorts: threadPorts.get(broker.member) })),
+    brokers: brokers.toSorted((a, b) => a.nodeId - b.nodeId).map(broker => ({
+      ...broker,
+      threadPorts: threadPorts.get(broker.member)
+    })),
     controller: nodeOf(controller, state),
     self: self.nodeId,
     featureLevel: state.featureLevel
   }
 }
 
-export function brokerImage ({ nodeId, member, name, host, port, raftHost, raftPort, rack, fenced }: Omit<BrokerState, 'epoch' | 'draining' | 'features' | 'directoryId'>): BrokerImage {
+export function brokerImage (
+  { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced }: Omit<
+    BrokerState,
+    'epoch' | 'draining' | 'features' | 'directoryId'
+  >
+): BrokerImage {
   return { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced }
 }

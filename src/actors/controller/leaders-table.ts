@@ -49,7 +49,8 @@ export class LeadersTable {
     const known = partitions[partition]
     if (known !== undefined && (term < known.term || (term === known.term && saidAt < known.saidAt))) return false
     partitions[partition] = { term, leader, inSync, voters, joint, generation, saidAt, thread }
-    return known === undefined || term !== known.term || leader !== known.leader || joint !== known.joint || generation !== known.generation || thread !== known.thread ||
+    return known === undefined || term !== known.term || leader !== known.leader || joint !== known.joint ||
+      generation !== known.generation || thread !== known.thread ||
       !sameMembers(inSync, known.inSync) || !sameMembers(voters, known.voters)
   }
 
@@ -68,7 +69,7 @@ export class LeadersTable {
   }
 
   /** Partitions that `member` leads: all topics one after the other. */
-  * ledBy (member: MemberId): Generator<LeaderWord> {
+  *ledBy (member: MemberId): Generator<LeaderWord> {
     for (const [topicId, partitions] of this.#leaders) {
       for (const [partition, leadership] of partitions.entries()) {
         if (leadership?.leader === member) yield { topicId, partition: partition as PartitionIndex, ...leadership }

@@ -15,7 +15,14 @@
  * metadata is committed; and only if it is still not wanted by all of that, its files go.
  */
 import type { Message } from '../../base/effect.ts'
-import { type ActorId, groupOf, type RaftGroupKey, type MemberId, type PartitionIndex, type TopicId } from '../../base/domain/ids.ts'
+import {
+  type ActorId,
+  groupOf,
+  type RaftGroupKey,
+  type MemberId,
+  type PartitionIndex,
+  type TopicId
+} from '../../base/domain/ids.ts'
 import { groupsTopic, isInternal } from '../../base/domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { announceLeader, type PartitionAssigned } from '../../replica/placement-messages.ts'
@@ -88,7 +95,11 @@ export class LocalReplicas {
   /** The partitions here in which consumer groups live, in order. */
   groupActors (): ActorId[] {
     const topic = this.#options.state.topicByName(groupsTopic.name)
-    return topic === undefined || !isInternal(topic) ? [] : [...topic.partitions.keys()].map(partition => this.actorOf(topic.id, partition)).filter(actor => actor !== noActor)
+    return topic === undefined || !isInternal(topic)
+      ? []
+      : [...topic.partitions.keys()].map(partition => this.actorOf(topic.id, partition)).filter(actor =>
+        actor !== noActor
+      )
   }
 
   // ---- what the metadata log says
@@ -97,7 +108,11 @@ export class LocalReplicas {
   held (): Held {
     const topics = new Set([...this.#wanted.keys(), ...this.#local.keys(), ...this.#doomed.keys()])
     const of = (topicId: TopicId): number[] => [
-      ...new Set([...this.#wanted.get(topicId) ?? [], ...this.#local.get(topicId)?.keys() ?? [], ...this.#doomed.get(topicId) ?? []])
+      ...new Set([
+        ...this.#wanted.get(topicId) ?? [],
+        ...this.#local.get(topicId)?.keys() ?? [],
+        ...this.#doomed.get(topicId) ?? []
+      ])
     ]
     return [...topics].map(topicId => [topicId, of(topicId)] as const)
   }
@@ -127,8 +142,9 @@ export class LocalReplicas {
   deleted (topic: TopicState, out: Outbox | undefined): void {
     const partitions = [...this.#wanted.get(topic.id) ?? []]
     this.#wanted.delete(topic.id)
-    if (this.#running) this.#act(topic.id, [...new Set([...partitions, ...this.#local.get(topic.id)?.keys() ?? []])], out!)
-    else for (const partition of partitions) add(this.#doomed, topic.id, partition)
+    if (this.#running) {
+      this.#act(topic.id, [...new Set([...partitions, ...this.#local.get(topic.id)?.keys() ?? []])], out!)
+    } else for (const partition of partitions) add(this.#doomed, topic.id, partition)
   }
 
   configured (topic: TopicState, out: Outbox): void {
@@ -179,7 +195,9 @@ export class LocalReplicas {
       local.stage = 'here'
       local.actor = actors[index]!
       // Also what is not wanted by what was replayed so far: as long as that may be old it runs, and its group may need it.
-      if (!this.#trusted || this.#isWanted(topicId, partition)) placed.push({ group: groupOf(topicId, partition), actor: local.actor })
+      if (!this.#trusted || this.#isWanted(topicId, partition)) {
+        placed.push({ group: groupOf(topicId, partition), actor: local.actor })
+      }
     }
     this.#tellLinks(placed, [], out)
     this.#act(topicId, partitions, out)
@@ -219,7 +237,8 @@ export class LocalReplicas {
     const { placer } = this.#options
     const locals = this.#local.get(topicId)
     const due = partitions.filter(partition => locals?.get(partition)?.failed === true)
-    const at = (stage: Local['stage']): PartitionIndex[] => due.filter(partition => locals!.get(partition)!.stage === stage)
+    const at = (stage: Local['stage']): PartitionIndex[] =>
+      due.filter(partition => locals!.get(partition)!.stage === stage)
     const [placing, stopping, stopped, removing] = [at('placing'), at('stopping'), at('stopped'), at('removing')]
     for (const partition of due) locals!.get(partition)!.failed = false
     for (const partition of placing) {
@@ -248,7 +267,9 @@ export class LocalReplicas {
     }
     if (judged.size === 0) return
     this.#options.readMetadata((known, out) => {
-      const left = [...judged].filter(([partition, local]) => this.#local.get(topicId)?.get(partition) === local).map(([partition]) => partition)
+      const left = [...judged].filter(([partition, local]) => this.#local.get(topicId)?.get(partition) === local).map((
+        [partition]
+      ) => partition)
       if (left.length === 0) return
       if (!known) return this.#again(topicId, left, placementRetryMs, out)
       for (const partition of left) judged.get(partition)!.stage = 'removing'
@@ -264,9 +285,11 @@ export class LocalReplicas {
 
   /** Everything that runs here, for links that begin anew. */
   raftGroups (): RaftGroupsChanged['placed'] {
-    return [...this.#local].flatMap(([topicId, locals]) => [...locals]
-      .filter(([, { stage }]) => stage === 'here')
-      .map(([partition, { actor }]) => ({ group: groupOf(topicId, partition), actor })))
+    return [...this.#local].flatMap(([topicId, locals]) =>
+      [...locals]
+        .filter(([, { stage }]) => stage === 'here')
+        .map(([partition, { actor }]) => ({ group: groupOf(topicId, partition), actor }))
+    )
   }
 
   // ---- one step further
@@ -291,7 +314,9 @@ export class LocalReplicas {
     }
     this.#tellLinks([], stopping.map(partition => groupOf(topicId, partition)), out)
     if (stopping.length > 0) out.effect(placer.stop(topicId, stopping))
-    for (let start = 0; start < specs.length; start += placedAtOnce) out.effect(placer.place(topicId, specs.slice(start, start + placedAtOnce)))
+    for (let start = 0; start < specs.length; start += placedAtOnce) {
+      out.effect(placer.place(topicId, specs.slice(start, start + placedAtOnce)))
+    }
   }
 
   #isWanted (topicId: TopicId, partition: number): boolean {
@@ -312,12 +337,20 @@ export class LocalReplicas {
     if (this.#options.peers.length === 0) return
     const assignment = topic.partitions[partition]!
     const { generation, origin } = assignment
-    out.tell<PartitionAssigned>(actor, { kind: 'partition-assigned', voters: targetOf(assignment), generation, settled: origin === null, certain: this.#trusted })
+    out.tell<PartitionAssigned>(actor, {
+      kind: 'partition-assigned',
+      voters: targetOf(assignment),
+      generation,
+      settled: origin === null,
+      certain: this.#trusted
+    })
   }
 
   #tellLinks (placed: RaftGroupsChanged['placed'], removed: RaftGroupsChanged['removed'], out: Outbox): void {
     if (placed.length + removed.length === 0) return
-    for (const links of this.#options.peers) out.tell<RaftGroupsChanged>(links, { kind: 'raft-groups-changed', placed, removed })
+    for (const links of this.#options.peers) {
+      out.tell<RaftGroupsChanged>(links, { kind: 'raft-groups-changed', placed, removed })
+    }
   }
 }
 

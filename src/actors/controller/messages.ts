@@ -60,7 +60,14 @@ export interface DeleteTopics extends Request {
 
 export interface TopicsDeleted extends Reply {
   readonly kind: 'topics-deleted'
-  readonly results: ReadonlyArray<{ readonly name: string | null, readonly id: TopicId | null, readonly errorCode: number, readonly errorMessage: string | null }>
+  readonly results: ReadonlyArray<
+    {
+      readonly name: string | null
+      readonly id: TopicId | null
+      readonly errorCode: number
+      readonly errorMessage: string | null
+    }
+  >
 }
 
 /** Answered with {@link ProducerIdAllocated}: an id that was never given to anyone before. */
@@ -155,7 +162,9 @@ export interface PartitionResult {
 export interface AlterReassignments extends Request {
   readonly kind: 'alter-reassignments'
   /** `replicas` as they are to be, the preferred leader first; null takes back a move that is under way. */
-  readonly partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number, readonly replicas: readonly NodeId[] | null }>
+  readonly partitions: ReadonlyArray<
+    { readonly topic: string, readonly partition: number, readonly replicas: readonly NodeId[] | null }
+  >
   /** False: as many replicas as before, or it is refused. */
   readonly allowReplicationFactorChange: boolean
 }
@@ -464,8 +473,40 @@ export interface CreateExpired extends Message {
 
 /** What any broker's controller takes from its own network actors; all but the last are answered by the active one. */
 export type ControllerRequest =
-  | CreateTopics | CreateInternalTopic | DeleteTopics | CreatePartitions | AlterConfigs | AlterReassignments | ListReassignments | ElectLeaders | TransferLeaders
-  | DrainBroker | RemoveBroker | FinalizeFeature | DescribeQuorum | AllocateProducerId | AssignSlots | Join | ReadMetadata | BrokerLeaving | SubscribeMetadata
+  CreateTopics |
+  CreateInternalTopic |
+  DeleteTopics |
+  CreatePartitions |
+  AlterConfigs |
+  AlterReassignments |
+  ListReassignments |
+  ElectLeaders |
+  TransferLeaders |
+  DrainBroker |
+  RemoveBroker |
+  FinalizeFeature |
+  DescribeQuorum |
+  AllocateProducerId |
+  AssignSlots |
+  Join |
+  ReadMetadata |
+  BrokerLeaving |
+  SubscribeMetadata
 export type ControllerReply =
-  | TopicsCreated | TopicsDeleted | PartitionsCreated | ConfigsAltered | ReassignmentsAltered | ReassignmentsListed | ElectionsHeld
-  | BrokerDrained | BrokerRemoved | FeatureAnswered | QuorumDescribed | ProducerIdAllocated | SlotsAssigned | Joined | MetadataRead | BrokerLeft | MetadataImage
+  TopicsCreated |
+  TopicsDeleted |
+  PartitionsCreated |
+  ConfigsAltered |
+  ReassignmentsAltered |
+  ReassignmentsListed |
+  ElectionsHeld |
+  BrokerDrained |
+  BrokerRemoved |
+  FeatureAnswered |
+  QuorumDescribed |
+  ProducerIdAllocated |
+  SlotsAssigned |
+  Joined |
+  MetadataRead |
+  BrokerLeft |
+  MetadataImage

@@ -19,11 +19,11 @@ export const metadataGroupKey = `${metadataTopicId}-0` as RaftGroupKey
 /** Starts and removes partition actors; the supervisor behind it chooses their threads. */
 export interface Placer {
   /** Posts `partitions-placed` or `placement-failed`. One that runs already is left alone. */
-  place (topicId: TopicId, partitions: readonly PartitionSpec[]): Effect
+  place(topicId: TopicId, partitions: readonly PartitionSpec[]): Effect
   /** Stops the actors, where there are any, and posts `partitions-stopped`: by then they say nothing more to anybody. Doing it again is no harm. */
-  stop (topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
+  stop(topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
   /** Stops what still runs, removes the files, and posts `partitions-removed`. Doing it again is no harm. */
-  remove (topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
+  remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Effect
 }
 
 export interface ControllerTiming {
@@ -37,7 +37,12 @@ export interface ControllerTiming {
   readonly patienceMs: number
 }
 
-export const controllerTiming: ControllerTiming = { beatMs: 1000, sessionMs: 6000, balanceMs: 10_000, patienceMs: 10_000 }
+export const controllerTiming: ControllerTiming = {
+  beatMs: 1000,
+  sessionMs: 6000,
+  balanceMs: 10_000,
+  patienceMs: 10_000
+}
 
 export interface ControllerOptions {
   readonly replica: Replica

@@ -56,7 +56,9 @@ export class PeerList {
     const { state } = this.#options
     const peers = new Map<MemberId, PeerAddress>()
     for (const [member, hint] of this.#hints) if (!state.isRetired(member)) peers.set(member, hint)
-    for (const { member, nodeId, raftHost: host, raftPort: port } of state.brokers.values()) peers.set(member, { member, nodeId, host, port })
+    for (const { member, nodeId, raftHost: host, raftPort: port } of state.brokers.values()) {
+      peers.set(member, { member, nodeId, host, port })
+    }
     for (const [member, { peer }] of this.#heard) if (!state.isRetired(member)) peers.set(member, peer)
     return [...peers.values()].filter(({ host }) => host !== '').toSorted((a, b) => a.member - b.member)
   }

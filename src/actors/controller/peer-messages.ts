@@ -45,13 +45,17 @@ export interface BrokerBeat extends Message {
 /** From the active controller to the one whose broker leads these partitions: hand them over. */
 export interface HandOver extends Message {
   readonly kind: 'hand-over'
-  readonly partitions: ReadonlyArray<{ readonly topicId: TopicId, readonly partition: PartitionIndex, readonly to: MemberId }>
+  readonly partitions: ReadonlyArray<
+    { readonly topicId: TopicId, readonly partition: PartitionIndex, readonly to: MemberId }
+  >
 }
 
 /** From the active controller to one whose broker has replicas of these partitions: their leader, of that term, cannot be reached; lead them. */
 export interface TakeOverAsked extends Message {
   readonly kind: 'take-over'
-  readonly partitions: ReadonlyArray<{ readonly topicId: TopicId, readonly partition: PartitionIndex, readonly term: Term }>
+  readonly partitions: ReadonlyArray<
+    { readonly topicId: TopicId, readonly partition: PartitionIndex, readonly term: Term }
+  >
 }
 
 export type BetweenMessage = Forward | ForwardAnswered | LeadersTold | BrokerBeat | HandOver | TakeOverAsked

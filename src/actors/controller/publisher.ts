@@ -5,7 +5,14 @@
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { topicImage, type ImageSources } from './image.ts'
-import type { ClusterImage, MetadataChanged, MetadataImage, MetadataReplaced, SubscribeMetadata, TopicImage } from './messages.ts'
+import type {
+  ClusterImage,
+  MetadataChanged,
+  MetadataImage,
+  MetadataReplaced,
+  SubscribeMetadata,
+  TopicImage
+} from './messages.ts'
 
 export interface PublisherOptions {
   readonly edges: readonly ActorId[]
@@ -67,7 +74,12 @@ export class Publisher {
     if (ids.length === 0 && this.#deleted.length === 0 && !this.#clusterChanged) return ids
     if (this.#begun) {
       const { cluster, edges } = this.#options
-      const message: MetadataChanged = { kind: 'metadata-changed', topics: this.#images(ids), deleted: this.#deleted, cluster: this.#clusterChanged ? cluster() : null }
+      const message: MetadataChanged = {
+        kind: 'metadata-changed',
+        topics: this.#images(ids),
+        deleted: this.#deleted,
+        cluster: this.#clusterChanged ? cluster() : null
+      }
       for (const edge of edges) out.tell(edge, message)
     }
     this.#forgetChanges()

@@ -49,7 +49,9 @@ export class Rejoin {
     this.#asking = false
     this.#dueAt = now + this.#delayMs
     this.#delayMs = Math.min(delayMsMax, this.#delayMs * 2)
-    if (refusal !== undefined && refusal !== this.#refusal) this.#options.note({ refusal }, 'the cluster does not take this broker back: it serves nobody until it does')
+    if (refusal !== undefined && refusal !== this.#refusal) {
+      this.#options.note({ refusal }, 'the cluster does not take this broker back: it serves nobody until it does')
+    }
     // Nobody in reach says nothing: then the last word counts.
     if (peers.length > 0 || refusal !== undefined) this.#refusal = refusal
   }

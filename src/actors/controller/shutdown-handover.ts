@@ -69,7 +69,9 @@ export class ShutdownHandover {
     if ((left === 0 && !leads) || now >= this.#deadline) {
       this.#over = true
       const partitionsGiven = Math.max(0, this.#ledAtFirst - this.#led)
-      for (const { replyTo, correlation } of this.#asked.splice(0)) out.tell<BrokerLeft>(replyTo, { kind: 'broker-left', correlation, partitionsLeft: left, partitionsGiven })
+      for (const { replyTo, correlation } of this.#asked.splice(0)) {
+        out.tell<BrokerLeft>(replyTo, { kind: 'broker-left', correlation, partitionsLeft: left, partitionsGiven })
+      }
       return
     }
     out.timer(stepMs, handoverStep)
@@ -114,7 +116,9 @@ export class ShutdownHandover {
     const { self, replica, mayLead } = this.#parts
     if (replica.role !== 'leader') return false
     const { voters } = replica.configuration
-    const others = replica.progress().filter(({ member, inSync }) => member !== self && inSync && voters.includes(member) && mayLead(member))
+    const others = replica.progress().filter(({ member, inSync }) =>
+      member !== self && inSync && voters.includes(member) && mayLead(member)
+    )
     if (others.length === 0) return false
     const furthest = others.reduce((best, other) => other.endOffset > best.endOffset ? other : best)
     if (this.#mayAsk(metadataKey, now)) replica.transfer(furthest.member, out)

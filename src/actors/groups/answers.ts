@@ -58,5 +58,13 @@ export function joined ({ correlation }: Caller, fields: Partial<Joined>): Joine
 }
 
 export function synced ({ correlation }: Caller, fields: Partial<Synced>): Synced {
-  return { kind: 'synced', correlation, errorCode: 0, protocolType: null, protocolName: null, assignment: noBytes, ...fields }
+  return {
+    kind: 'synced',
+    correlation,
+    errorCode: 0,
+    protocolType: null,
+    protocolName: null,
+    assignment: noBytes,
+    ...fields
+  }
 }

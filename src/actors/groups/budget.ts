@@ -30,10 +30,18 @@ export class Budget {
     this.#saved = saved
   }
 
-  get groups (): number { return this.#saved.usage.groups + this.live.groups + this.undecided.groups }
-  get bytes (): number { return this.#saved.usage.bytes + this.live.bytes + this.undecided.bytes }
-  get committedPartitions (): number { return this.#saved.usage.committedPartitions + this.undecided.committedPartitions }
+  get groups (): number {
+    return this.#saved.usage.groups + this.live.groups + this.undecided.groups
+  }
+  get bytes (): number {
+    return this.#saved.usage.bytes + this.live.bytes + this.undecided.bytes
+  }
+  get committedPartitions (): number {
+    return this.#saved.usage.committedPartitions + this.undecided.committedPartitions
+  }
 
   /** What does not grow always fits: members of a full partition can still rebalance. */
-  hasRoomFor (bytes: number): boolean { return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax }
+  hasRoomFor (bytes: number): boolean {
+    return bytes <= 0 || this.bytes + bytes <= this.config.bytesMax
+  }
 }

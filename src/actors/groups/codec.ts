@@ -7,7 +7,8 @@ import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from '
 /** What both requests begin with: replyTo u32 | correlation u32 | generation i32 | group | member | instance */
 type Sender = Omit<Heartbeat, 'kind'>
 
-const senderBytes = ({ groupId, memberId, instanceId }: Sender): number => 12 + textBytes(groupId) + textBytes(memberId) + textBytes(instanceId)
+const senderBytes = ({ groupId, memberId, instanceId }: Sender): number =>
+  12 + textBytes(groupId) + textBytes(memberId) + textBytes(instanceId)
 
 function putSender (fields: Fields, { replyTo, correlation, generation, groupId, memberId, instanceId }: Sender): void {
   fields.putInt32(replyTo)
@@ -22,7 +23,9 @@ const heartbeat: MessageCodec<Heartbeat> = {
   kind: 'heartbeat',
   code: 22,
   size: senderBytes,
-  write: (message, memory, offset) => { putSender(new Fields(memory, offset), message) },
+  write: (message, memory, offset) => {
+    putSender(new Fields(memory, offset), message)
+  },
   read: (memory, offset) => {
     const fields = new Fields(memory, offset)
     return {
@@ -46,7 +49,11 @@ const heartbeatTaken: MessageCodec<HeartbeatTaken> = {
     view.setUint32(offset, correlation, true)
     view.setInt32(offset + 4, errorCode, true)
   },
-  read: ({ view }, offset) => ({ kind: 'heartbeat-taken', correlation: view.getUint32(offset, true), errorCode: view.getInt32(offset + 4, true) })
+  read: ({ view }, offset) => ({
+    kind: 'heartbeat-taken',
+    correlation: view.getUint32(offset, true),
+    errorCode: view.getInt32(offset + 4, true)
+  })
 }
 
 /** The sender | topics: id | partitions: index i32 | offset f64 | leader epoch i32 | metadata */
@@ -88,7 +95,12 @@ const offsetCommit: MessageCodec<OffsetCommit> = {
       instanceId: fields.text(),
       topics: fields.list(() => ({
         id: fields.text() as TopicId,
-        partitions: fields.list(() => ({ partition: fields.int32(), offset: fields.float64(), leaderEpoch: fields.int32(), metadata: fields.text() }))
+        partitions: fields.list(() => ({
+          partition: fields.int32(),
+          offset: fields.float64(),
+          leaderEpoch: fields.int32(),
+          metadata: fields.text()
+        }))
       }))
     }
   }
@@ -111,4 +123,9 @@ const offsetsCommitted: MessageCodec<OffsetsCommitted> = {
   }
 }
 
-export const groupCodecs = [offsetCommit, offsetsCommitted, heartbeat, heartbeatTaken] as unknown as readonly MessageCodec[]
+export const groupCodecs = [
+  offsetCommit,
+  offsetsCommitted,
+  heartbeat,
+  heartbeatTaken
+] as unknown as readonly MessageCodec[]

@@ -22,7 +22,12 @@ interface TopicOffsets {
   notes: Map<number, string> | undefined
 }
 
-export type SavedTopic = readonly [id: TopicId, at: number, rows: readonly number[], notes: ReadonlyArray<readonly [partition: number, metadata: string]>]
+export type SavedTopic = readonly [
+  id: TopicId,
+  at: number,
+  rows: readonly number[],
+  notes: ReadonlyArray<readonly [partition: number, metadata: string]>
+]
 
 export class CommittedOffsets {
   readonly #topics = new Map<TopicId, TopicOffsets>()
@@ -32,7 +37,9 @@ export class CommittedOffsets {
     this.#usage = usage
   }
 
-  get isEmpty (): boolean { return this.#topics.size === 0 }
+  get isEmpty (): boolean {
+    return this.#topics.size === 0
+  }
   /** Its part of the usage. */
   get bytes (): number {
     let bytes = 0
@@ -43,7 +50,9 @@ export class CommittedOffsets {
     return bytes
   }
 
-  get topics (): Iterable<TopicId> { return this.#topics.keys() }
+  get topics (): Iterable<TopicId> {
+    return this.#topics.keys()
+  }
 
   get partitionCount (): number {
     let count = 0
@@ -120,14 +129,24 @@ export class CommittedOffsets {
 
   /** Answers for the asked partitions, or for all that there are if `asked` is null. */
   fetch (asked: OffsetFetch['groups'][number]['topics']): FetchedGroup['topics'] {
-    const topics = asked ?? Array.from(this.#topics, ([id, { rows }]) => ({ id, partitions: rows.filter((_, index) => index % width === 0) }))
-    return topics.map(({ id, partitions }) => ({ id, partitions: partitions.map(partition => this.#get(this.#topics.get(id), partition)) }))
+    const topics = asked ??
+      Array.from(this.#topics, ([id, { rows }]) => ({ id, partitions: rows.filter((_, index) => index % width === 0) }))
+    return topics.map(({ id, partitions }) => ({
+      id,
+      partitions: partitions.map(partition => this.#get(this.#topics.get(id), partition))
+    }))
   }
 
   #get (topic: TopicOffsets | undefined, partition: number): FetchedGroup['topics'][number]['partitions'][number] {
     const at = topic === undefined ? 0 : find(topic.rows, partition)
     if (topic?.rows[at] !== partition) return { partition, offset: -1, leaderEpoch: -1, metadata: '', errorCode: 0 }
-    return { partition, offset: topic.rows[at + 1]!, leaderEpoch: topic.rows[at + 2]!, metadata: topic.notes?.get(partition) ?? '', errorCode: 0 }
+    return {
+      partition,
+      offset: topic.rows[at + 1]!,
+      leaderEpoch: topic.rows[at + 2]!,
+      metadata: topic.notes?.get(partition) ?? '',
+      errorCode: 0
+    }
   }
 
   list (): CommittedGroup['topics'] {

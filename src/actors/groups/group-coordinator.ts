@@ -26,8 +26,23 @@ import type { GroupTable, TableGroup } from './group-table.ts'
 import { Group, type GroupContext } from './group.ts'
 import { joinBytes, noBytes, objectBytes, textBytes } from './member.ts'
 import type {
-  CheckTopics, ContinueGroup, DeleteGroups, DescribedGroup, DescribeGroups, GroupMessage, GroupReply, GroupRequest, GroupTimer, Heartbeat,
-  JoinGroup, LeaveGroup, ListGroups, NameTopics, OffsetCommit, OffsetDelete, SyncGroup
+  CheckTopics,
+  ContinueGroup,
+  DeleteGroups,
+  DescribedGroup,
+  DescribeGroups,
+  GroupMessage,
+  GroupReply,
+  GroupRequest,
+  GroupTimer,
+  Heartbeat,
+  JoinGroup,
+  LeaveGroup,
+  ListGroups,
+  NameTopics,
+  OffsetCommit,
+  OffsetDelete,
+  SyncGroup
 } from './messages.ts'
 import { OffsetExpiry } from './offset-expiry.ts'
 import { OffsetFetches } from './offset-fetches.ts'
@@ -102,8 +117,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#context = { config: this.#config, usage: this.#budget.live, deadlines: this.#deadlines, wallMs }
   }
 
-  get groupCount (): number { return this.#budget.groups }
-  get memberCount (): number { return this.#live.values().reduce((count, { group }) => count + group.members.size, 0) }
+  get groupCount (): number {
+    return this.#budget.groups
+  }
+  get memberCount (): number {
+    return this.#live.values().reduce((count, { group }) => count + group.members.size, 0)
+  }
   get usage (): Pick<Usage, 'bytes' | 'committedPartitions' | 'members'> {
     const { bytes, committedPartitions, live: { members } } = this.#budget
     return { bytes, committedPartitions, members }
@@ -150,7 +169,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   /** Goes on with what was decided since. Call it after anything that may have committed entries. */
   settle (out: Outbox, now: number): void {
-    for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) this.#goOn(step.key, now - step.busySince, out, now)
+    for (let step = this.#busy.next(); step !== undefined; step = this.#busy.next()) {
+      this.#goOn(step.key, now - step.busySince, out, now)
+    }
     this.#fetches.settle(out)
     const { size } = this.#table.groups
     if (size === 0) this.#deadlines.clear(this.#expiry)
@@ -162,23 +183,56 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     if (message.kind === 'transaction-offset-commit') return this.#transactions.join(message, out)
     if ('groupId' in message && this.#busy.isBusy(message.groupId)) return this.#wait(message, out)
     switch (message.kind) {
-      case 'join-group': this.#join(message, out, now); break
-      case 'sync-group': this.#sync(message, out, now); break
-      case 'heartbeat': this.#heartbeat(message, out, now); break
-      case 'leave-group': this.#leave(message, out, now); break
-      case 'offset-commit': this.#offsets.commit(message, this.#checkCommit(message, now), this.#options.wallMs(now), out); break
-      case 'write-markers': this.#transactions.end(message, this.#options.wallMs(now), out); break
-      case 'offset-fetch': this.#fetches.fetch(message, out, now); break
-      case 'list-committed': this.#offsets.list(message, out); break
-      case 'offset-delete': this.#deleteOffsets(message, out); break
-      case 'forget-topic': if (!this.#table.isEmpty) this.#decide([{ kind: 'topic-gone', id: message.id }], () => {}, out); break
-      case 'topics-named': this.#remove(this.#offsetExpiry.expired(new Map(message.names), this.#retainedSince(now)), out); break
-      case 'describe-groups': this.#describe(message, out); break
-      case 'list-groups': this.#list(message, out); break
-      case 'delete-groups': this.#delete(message, out); break
-      case 'continue-group': this.#continue(message, out, now); break
-      case 'group-timer': this.#passDeadlines(out, now); break
-      default: unreachable(message)
+      case 'join-group':
+        this.#join(message, out, now)
+        break
+      case 'sync-group':
+        this.#sync(message, out, now)
+        break
+      case 'heartbeat':
+        this.#heartbeat(message, out, now)
+        break
+      case 'leave-group':
+        this.#leave(message, out, now)
+        break
+      case 'offset-commit':
+        this.#offsets.commit(message, this.#checkCommit(message, now), this.#options.wallMs(now), out)
+        break
+      case 'write-markers':
+        this.#transactions.end(message, this.#options.wallMs(now), out)
+        break
+      case 'offset-fetch':
+        this.#fetches.fetch(message, out, now)
+        break
+      case 'list-committed':
+        this.#offsets.list(message, out)
+        break
+      case 'offset-delete':
+        this.#deleteOffsets(message, out)
+        break
+      case 'forget-topic':
+        if (!this.#table.isEmpty) this.#decide([{ kind: 'topic-gone', id: message.id }], () => {}, out)
+        break
+      case 'topics-named':
+        this.#remove(this.#offsetExpiry.expired(new Map(message.names), this.#retainedSince(now)), out)
+        break
+      case 'describe-groups':
+        this.#describe(message, out)
+        break
+      case 'list-groups':
+        this.#list(message, out)
+        break
+      case 'delete-groups':
+        this.#delete(message, out)
+        break
+      case 'continue-group':
+        this.#continue(message, out, now)
+        break
+      case 'group-timer':
+        this.#passDeadlines(out, now)
+        break
+      default:
+        unreachable(message)
     }
   }
 
@@ -194,10 +248,16 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       answers.release(out)
       return this.#drop(live)
     }
-    this.#busy.decide(live.group.groupId, entries, (committed, out) => {
-      if (committed) answers.release(out)
-      else answers.refuse(out)
-    }, out, now)
+    this.#busy.decide(
+      live.group.groupId,
+      entries,
+      (committed, out) => {
+        if (committed) answers.release(out)
+        else answers.refuse(out)
+      },
+      out,
+      now
+    )
   }
 
   #wait (request: GroupRequest & { readonly groupId: string }, out: Outbox): void {
@@ -212,7 +272,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     live.isUnsaved = false
     this.#count(live)
     live.group.postpone(busyMs)
-    for (let request = this.#busy.take(groupId); request !== undefined; request = this.#busy.take(groupId)) this.#handle(request, out, now)
+    for (let request = this.#busy.take(groupId); request !== undefined; request = this.#busy.take(groupId)) {
+      this.#handle(request, out, now)
+    }
     this.#drop(live)
   }
 
@@ -236,7 +298,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #open (groupId: string, now: number): LiveGroup {
     const saved = this.#table.groups.get(groupId)
-    const live: LiveGroup = { group: new Group(groupId, this.#context), isUnsaved: saved === undefined, countedBytes: 0 }
+    const live: LiveGroup = {
+      group: new Group(groupId, this.#context),
+      isUnsaved: saved === undefined,
+      countedBytes: 0
+    }
     if (saved?.changed !== undefined) live.group.restore(saved.changed, now)
     this.#live.set(groupId, live)
     this.#count(live)
@@ -256,7 +322,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   /** Forgets a group that has nobody: if it ever had a generation, the table knows that. */
   #drop (live: LiveGroup): void {
     const { group: { groupId, isUnused }, isUnsaved } = live
-    if (!isUnused || this.#busy.isBusy(groupId) || this.#busy.isAwaited(groupId) || this.#live.get(groupId) !== live) return
+    if (!isUnused || this.#busy.isBusy(groupId) || this.#busy.isAwaited(groupId) || this.#live.get(groupId) !== live) {
+      return
+    }
     this.#live.delete(groupId)
     this.#budget.live.bytes -= live.countedBytes
     if (isUnsaved) this.#budget.live.groups--
@@ -276,10 +344,14 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const { groupId, memberId, sessionTimeoutMs } = request
     if (groupId === '') return ErrorCode.INVALID_GROUP_ID
     const { sessionTimeoutMinMs, sessionTimeoutMaxMs, groupsMax, allMembersMax, entryBytesMax } = this.#config
-    if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) return ErrorCode.INVALID_SESSION_TIMEOUT
+    if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) {
+      return ErrorCode.INVALID_SESSION_TIMEOUT
+    }
     const members = this.#live.get(groupId)?.group.members
     if (members === undefined && memberId !== '') return ErrorCode.UNKNOWN_MEMBER_ID
-    if (members === undefined && !this.#table.groups.has(groupId) && this.#budget.groups >= groupsMax) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (members === undefined && !this.#table.groups.has(groupId) && this.#budget.groups >= groupsMax) {
+      return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    }
     if (memberId === '' && this.#budget.live.members >= allMembersMax) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const present = members?.presentOf(request)
     const growth = joinBytes(request) - (present === undefined ? 0 : joinBytes(present))
@@ -315,12 +387,26 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const { correlation, groupId, members } = request
     const live = this.#live.get(groupId)
     if (live !== undefined) {
-      return this.#step(live, answers => {
-        answer(request, { kind: 'left', correlation, errorCode: ErrorCode.NONE, members: live.group.leave(request, answers, now) }, answers)
-      }, out, now)
+      return this.#step(
+        live,
+        answers => {
+          answer(request, {
+            kind: 'left',
+            correlation,
+            errorCode: ErrorCode.NONE,
+            members: live.group.leave(request, answers, now)
+          }, answers)
+        },
+        out,
+        now
+      )
     }
     const errorCode = groupId === '' ? ErrorCode.INVALID_GROUP_ID : ErrorCode.NONE
-    const left = members.map(({ memberId, instanceId }) => ({ memberId, instanceId, errorCode: ErrorCode.UNKNOWN_MEMBER_ID }))
+    const left = members.map(({ memberId, instanceId }) => ({
+      memberId,
+      instanceId,
+      errorCode: ErrorCode.UNKNOWN_MEMBER_ID
+    }))
     answer(request, { kind: 'left', correlation, errorCode, members: groupId === '' ? [] : left }, out)
   }
 
@@ -334,22 +420,29 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const isKnown = this.#table.groups.has(groupId)
     if (generation >= 0) return isKnown ? ErrorCode.UNKNOWN_MEMBER_ID : ErrorCode.ILLEGAL_GENERATION
     // A group that nobody joined is made by the commit of a consumer that manages its partitions itself.
-    return isKnown || this.#budget.groups < this.#config.groupsMax ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE
+    return isKnown || this.#budget.groups < this.#config.groupsMax
+      ? ErrorCode.NONE
+      : ErrorCode.COORDINATOR_NOT_AVAILABLE
   }
 
   #deleteOffsets (request: OffsetDelete, out: Outbox): void {
     const { correlation, groupId } = request
     const group = this.#live.get(groupId)?.group
-    const refuse = (errorCode: number): void => answer(request, { kind: 'offsets-deleted', correlation, errorCode, topics: [] }, out)
+    const refuse = (errorCode: number): void =>
+      answer(request, { kind: 'offsets-deleted', correlation, errorCode, topics: [] }, out)
     if (group === undefined && !this.#table.groups.has(groupId)) return refuse(ErrorCode.GROUP_ID_NOT_FOUND)
-    if (group !== undefined && group.state !== 'Empty' && group.protocolType !== 'consumer') return refuse(ErrorCode.NON_EMPTY_GROUP)
+    if (group !== undefined && group.state !== 'Empty' && group.protocolType !== 'consumer') {
+      return refuse(ErrorCode.NON_EMPTY_GROUP)
+    }
     this.#offsets.delete(request, name => group?.isSubscribed(name) ?? false, out)
   }
 
   // --- groups
 
   #describe (request: DescribeGroups, out: Outbox): void {
-    const groups = request.groupIds.map(groupId => describe(groupId, this.#live.get(groupId)?.group, this.#table.groups.get(groupId)))
+    const groups = request.groupIds.map(groupId =>
+      describe(groupId, this.#live.get(groupId)?.group, this.#table.groups.get(groupId))
+    )
     answer(request, { kind: 'groups-described', correlation: request.correlation, groups }, out)
   }
 
@@ -367,8 +460,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const entries: GroupEntry[] = []
     const groups = request.groupIds.map(groupId => {
       const group = this.#live.get(groupId)?.group
-      if (group === undefined && !this.#table.groups.has(groupId)) return { groupId, errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
-      if ((group !== undefined && group.state !== 'Empty') || this.#table.pending.has(groupId)) return { groupId, errorCode: ErrorCode.NON_EMPTY_GROUP }
+      if (group === undefined && !this.#table.groups.has(groupId)) {
+        return { groupId, errorCode: ErrorCode.GROUP_ID_NOT_FOUND }
+      }
+      if ((group !== undefined && group.state !== 'Empty') || this.#table.pending.has(groupId)) {
+        return { groupId, errorCode: ErrorCode.NON_EMPTY_GROUP }
+      }
       entries.push({ kind: 'gone', id: groupId, at: null })
       return { groupId, errorCode: ErrorCode.NONE }
     })
@@ -397,14 +494,19 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     const entries: GroupEntry[] = []
     for (const [id, { at, isEmpty, offsets }] of this.#table.groups) {
       const isOver = wallMs - at >= (offsets.isEmpty ? emptyRetentionMs : offsetsRetentionMs)
-      if (isOver && isEmpty && !this.#live.has(id) && !this.#table.pending.has(id) && entries.push({ kind: 'gone', id, at }) === expiredMax) break
+      if (
+        isOver && isEmpty && !this.#live.has(id) && !this.#table.pending.has(id) &&
+        entries.push({ kind: 'gone', id, at }) === expiredMax
+      ) break
     }
     const isAll = entries.length < expiredMax
     if (isAll) {
       this.#transactions.look(out, now)
       this.#checkTopics(out)
       const ids = this.#offsetExpiry.candidates(this.#retainedSince(now))
-      if (ids.size > 0) out.tell<NameTopics>(this.#options.controller, { kind: 'name-topics', actor: out.self, ids: [...ids] })
+      if (ids.size > 0) {
+        out.tell<NameTopics>(this.#options.controller, { kind: 'name-topics', actor: out.self, ids: [...ids] })
+      }
     }
     this.#deadlines.set(this.#expiry, now + (isAll ? expiryCheckMs : 1000))
     this.#remove(entries, out)
@@ -413,15 +515,23 @@ export class GroupCoordinator implements Actor<GroupMessage> {
 
   #remove (entries: readonly GroupEntry[], out: Outbox): void {
     this.#removing++
-    this.#decide(entries, () => { this.#removing-- }, out)
+    this.#decide(entries, () => {
+      this.#removing--
+    }, out)
   }
 
-  #retainedSince (now: number): number { return this.#options.wallMs(now) - this.#config.offsetsRetentionMs }
+  #retainedSince (now: number): number {
+    return this.#options.wallMs(now) - this.#config.offsetsRetentionMs
+  }
 
   /** A deletion is told once: whoever began to lead after that, or took a commit of somebody who had not heard of it, still has offsets. */
   #checkTopics (out: Outbox): void {
-    const ids = this.#table.pending.topics().union(new Set(this.#table.groups.values().flatMap(({ offsets }) => offsets.topics)))
-    if (ids.size > 0) out.tell<CheckTopics>(this.#options.controller, { kind: 'check-topics', actor: out.self, ids: [...ids] })
+    const ids = this.#table.pending.topics().union(
+      new Set(this.#table.groups.values().flatMap(({ offsets }) => offsets.topics))
+    )
+    if (ids.size > 0) {
+      out.tell<CheckTopics>(this.#options.controller, { kind: 'check-topics', actor: out.self, ids: [...ids] })
+    }
   }
 
   #decide (entries: readonly GroupEntry[], decided: (committed: boolean, out: Outbox) => void, out: Outbox): void {
@@ -430,7 +540,11 @@ export class GroupCoordinator implements Actor<GroupMessage> {
   }
 }
 
-function describeState (group: Group | undefined, saved: TableGroup | undefined, groupId: string): Pick<DescribedGroup, 'groupId' | 'state' | 'protocolType'> {
+function describeState (
+  group: Group | undefined,
+  saved: TableGroup | undefined,
+  groupId: string
+): Pick<DescribedGroup, 'groupId' | 'state' | 'protocolType'> {
   const protocolType = (group ?? saved?.changed)?.protocolType ?? ''
   return { groupId, protocolType, state: group?.state ?? (saved === undefined ? 'Dead' : 'Empty') }
 }
@@ -441,14 +555,17 @@ function describe (groupId: string, group: Group | undefined, saved: TableGroup 
     ...describeState(group, saved, groupId),
     errorCode: ErrorCode.NONE,
     protocolName: (isStable ? group.protocolName : null) ?? '',
-    members: Array.from(group?.members ?? [], ({ memberId, instanceId, clientId, clientHost, protocols, assignment }) => ({
-      memberId,
-      instanceId,
-      clientId,
-      clientHost,
-      metadata: (isStable ? protocols.get(group!.protocolName!) : undefined) ?? noBytes,
-      assignment: isStable ? assignment : noBytes
-    }))
+    members: Array.from(
+      group?.members ?? [],
+      ({ memberId, instanceId, clientId, clientHost, protocols, assignment }) => ({
+        memberId,
+        instanceId,
+        clientId,
+        clientHost,
+        metadata: (isStable ? protocols.get(group!.protocolName!) : undefined) ?? noBytes,
+        assignment: isStable ? assignment : noBytes
+      })
+    )
   }
 }
 

@@ -96,5 +96,13 @@ export interface GroupGone {
   readonly at: number | null
 }
 
-export type GroupEntry = GroupChanged | GroupAssigned | OffsetsSaved | OffsetsPending | OffsetsEnded | OffsetsGone | OffsetsExpired |
-  TopicGone | GroupGone
+export type GroupEntry =
+  GroupChanged |
+  GroupAssigned |
+  OffsetsSaved |
+  OffsetsPending |
+  OffsetsEnded |
+  OffsetsGone |
+  OffsetsExpired |
+  TopicGone |
+  GroupGone

@@ -23,7 +23,9 @@ export class TableGroup {
     this.offsets = new CommittedOffsets(usage)
   }
 
-  get isEmpty (): boolean { return this.changed === undefined || this.changed.members.length === 0 }
+  get isEmpty (): boolean {
+    return this.changed === undefined || this.changed.members.length === 0
+  }
 }
 
 type SavedGroup = readonly [id: string, at: number, changed: GroupChanged | null, offsets: readonly SavedTopic[]]
@@ -36,11 +38,21 @@ export class GroupTable implements StateMachine<GroupEntry> {
   #pending = new PendingOffsets(this.#usage)
 
   /** The second one has transactions. Brokers that do not know them can read the first as long as there were none. */
-  get form (): string { return this.#pending.isUnused ? 'groups-1' : 'groups-2' }
-  get groups (): ReadonlyMap<string, TableGroup> { return this.#groups }
-  get isEmpty (): boolean { return this.#groups.size === 0 && this.#pending.isEmpty }
-  get pending (): PendingOffsets { return this.#pending }
-  get usage (): Readonly<Usage> { return this.#usage }
+  get form (): string {
+    return this.#pending.isUnused ? 'groups-1' : 'groups-2'
+  }
+  get groups (): ReadonlyMap<string, TableGroup> {
+    return this.#groups
+  }
+  get isEmpty (): boolean {
+    return this.#groups.size === 0 && this.#pending.isEmpty
+  }
+  get pending (): PendingOffsets {
+    return this.#pending
+  }
+  get usage (): Readonly<Usage> {
+    return this.#usage
+  }
 
   apply (entry: GroupEntry): void {
     switch (entry.kind) {
@@ -48,16 +60,22 @@ export class GroupTable implements StateMachine<GroupEntry> {
         this.#change(this.#touch(entry), entry)
         this.#pending.forgetEnded(entry.at)
         break
-      case 'assigned': this.#assign(entry); break
+      case 'assigned':
+        this.#assign(entry)
+        break
       case 'offsets': {
         const { offsets } = this.#touch(entry)
         for (const [topic, committed] of entry.topics) offsets.commit(topic, committed, entry.at)
         this.#pending.outdate(entry)
         break
       }
-      case 'offsets-pending': if (this.#pending.add(entry)) this.#touch(entry); break
+      case 'offsets-pending':
+        if (this.#pending.add(entry)) this.#touch(entry)
+        break
       case 'offsets-ended':
-        for (const { id, topic, committed } of this.#pending.end(entry)) this.#touch({ id, at: entry.at }).offsets.commit(topic, [committed], entry.at)
+        for (const { id, topic, committed } of this.#pending.end(entry)) {
+          this.#touch({ id, at: entry.at }).offsets.commit(topic, [committed], entry.at)
+        }
         break
       case 'offsets-gone':
         for (const [topic, partitions] of entry.topics) this.#groups.get(entry.id)?.offsets.delete(topic, partitions)
@@ -72,12 +90,16 @@ export class GroupTable implements StateMachine<GroupEntry> {
       case 'gone':
         if (entry.at === null || this.#groups.get(entry.id)?.at === entry.at) this.#delete(entry.id)
         break
-      default: unreachable(entry)
+      default:
+        unreachable(entry)
     }
   }
 
   snapshot (): Snapshot {
-    const groups = Array.from(this.#groups, ([id, { at, changed, offsets }]): SavedGroup => [id, at, changed ?? null, offsets.save()])
+    const groups = Array.from(
+      this.#groups,
+      ([id, { at, changed, offsets }]): SavedGroup => [id, at, changed ?? null, offsets.save()]
+    )
     return this.#pending.isUnused ? [groups] : [groups, this.#pending.save()]
   }
 
@@ -115,7 +137,10 @@ export class GroupTable implements StateMachine<GroupEntry> {
     const group = this.#groups.get(id)
     if (group?.changed?.generation !== generation) return
     const byMember = new Map(assignments)
-    const members = group.changed.members.map(member => ({ ...member, assignment: byMember.get(member.memberId) ?? noBytes }))
+    const members = group.changed.members.map(member => ({
+      ...member,
+      assignment: byMember.get(member.memberId) ?? noBytes
+    }))
     this.#change(group, { ...group.changed, members, assigned: true })
   }
 

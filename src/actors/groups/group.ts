@@ -64,7 +64,9 @@ export class Group {
   }
 
   /** True while nobody is in it, or on the way to it. */
-  get isUnused (): boolean { return this.state === 'Empty' && this.members.pending.size === 0 }
+  get isUnused (): boolean {
+    return this.state === 'Empty' && this.members.pending.size === 0
+  }
 
   // --- what outlives the coordinator
 
@@ -95,7 +97,15 @@ export class Group {
   #save (assigned: boolean, now: number): void {
     const { groupId: id, generation, protocolType, protocolName, members } = this
     this.#entries.push({
-      kind: 'group', id, generation, protocolType, protocolName, leader: members.leader, members: Array.from(members, member => member.save()), assigned, at: this.#wallMs(now)
+      kind: 'group',
+      id,
+      generation,
+      protocolType,
+      protocolName,
+      leader: members.leader,
+      members: Array.from(members, member => member.save()),
+      assigned,
+      at: this.#wallMs(now)
     })
   }
 
@@ -128,7 +138,8 @@ export class Group {
     if (request.protocolType === '' || request.protocols.length === 0) return false
     if (this.members.size === 0) return true
     const present = this.members.presentOf(request)
-    return request.protocolType === this.protocolType && request.protocols.some(({ name }) => this.members.isCommon(name, present))
+    return request.protocolType === this.protocolType &&
+      request.protocols.some(({ name }) => this.members.isCommon(name, present))
   }
 
   #joinNew (request: JoinGroup, memberId: string, out: Answers, now: number): void {
@@ -139,7 +150,9 @@ export class Group {
   }
 
   #addPending (request: JoinGroup, memberId: string, out: Answers, now: number): void {
-    if (this.members.pending.size >= this.#config.membersMax) return refuseJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+    if (this.members.pending.size >= this.#config.membersMax) {
+      return refuseJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+    }
     const { sessionTimeoutMs } = request
     const awaitedMs = Math.min(this.#config.newcomerAwaitedMs, sessionTimeoutMs)
     const deadline = new Deadline(this.groupId, (out, now) => {
@@ -153,7 +166,9 @@ export class Group {
   }
 
   #add (request: JoinGroup, memberId: string, out: Answers, now: number): void {
-    if (this.members.size >= this.#config.membersMax) return refuseJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+    if (this.members.size >= this.#config.membersMax) {
+      return refuseJoin(request, '', ErrorCode.GROUP_MAX_SIZE_REACHED, out)
+    }
     const member = this.#newMember(described(memberId, request))
     member.joining = caller(request)
     if (this.members.size === 0) this.protocolType = request.protocolType
@@ -201,19 +216,25 @@ export class Group {
     this.members.replace(old, member)
     if (this.#awaitedSyncs.delete(old.memberId)) this.#awaitedSyncs.add(memberId)
     this.#renew(member, now)
-    if (this.state !== 'Stable' || this.members.selectProtocol() !== this.protocolName || this.#readsOtherTopics(member, old)) {
+    if (
+      this.state !== 'Stable' || this.members.selectProtocol() !== this.protocolName ||
+      this.#readsOtherTopics(member, old)
+    ) {
       member.joining = caller(request)
       return this.#rebalance(out, now)
     }
     this.#save(true, now)
     // Nothing changes for the others. A client that cannot be told to skip the assignment must not take itself for the leader.
     const isLeader = this.members.leader === memberId
-    out.tell(request.replyTo, joined(request, {
-      ...this.#generationFor(member),
-      leader: request.canSkipAssignment ? this.members.leader : oldLeader,
-      skipAssignment: request.canSkipAssignment && isLeader,
-      members: request.canSkipAssignment && isLeader ? this.members.roster(this.protocolName!) : []
-    }))
+    out.tell(
+      request.replyTo,
+      joined(request, {
+        ...this.#generationFor(member),
+        leader: request.canSkipAssignment ? this.members.leader : oldLeader,
+        skipAssignment: request.canSkipAssignment && isLeader,
+        members: request.canSkipAssignment && isLeader ? this.members.roster(this.protocolName!) : []
+      })
+    )
   }
 
   /** Other metadata may differ with each process. */
@@ -232,15 +253,23 @@ export class Group {
 
   #answerJoin (member: Member, to: Caller, out: Answers): void {
     const isLeader = this.members.leader === member.memberId
-    out.tell(to.replyTo, joined(to, {
-      ...this.#generationFor(member),
-      leader: this.members.leader,
-      members: isLeader ? this.members.roster(this.protocolName!) : []
-    }))
+    out.tell(
+      to.replyTo,
+      joined(to, {
+        ...this.#generationFor(member),
+        leader: this.members.leader,
+        members: isLeader ? this.members.roster(this.protocolName!) : []
+      })
+    )
   }
 
   #generationFor (member: Member): Pick<Joined, 'memberId' | 'generation' | 'protocolType' | 'protocolName'> {
-    return { memberId: member.memberId, generation: this.generation, protocolType: this.protocolType, protocolName: this.protocolName }
+    return {
+      memberId: member.memberId,
+      generation: this.generation,
+      protocolType: this.protocolType,
+      protocolName: this.protocolName
+    }
   }
 
   // --- rebalancing
@@ -268,7 +297,9 @@ export class Group {
 
   /** The first rebalance of a group waits its time out, whoever is there. */
   #maybeComplete (out: Answers, now: number): void {
-    if (this.state === 'PreparingRebalance' && this.#initialWaitMs === null && this.members.haveAllJoined) this.#complete(out, now)
+    if (this.state === 'PreparingRebalance' && this.#initialWaitMs === null && this.members.haveAllJoined) {
+      this.#complete(out, now)
+    }
   }
 
   /** Whoever has not joined by now is late. */
@@ -299,7 +330,9 @@ export class Group {
     this.state = 'CompletingRebalance'
     this.protocolName = this.members.selectProtocol()
     for (const member of this.members) {
-      this.members.change(member, () => { member.assignment = noBytes })
+      this.members.change(member, () => {
+        member.assignment = noBytes
+      })
       // A static member that is away knows nothing of this generation: its session alone says how long it keeps its place.
       if (member.joining === null) continue
       this.#awaitedSyncs.add(member.memberId)
@@ -350,7 +383,9 @@ export class Group {
       const member = this.members.get(memberId)
       if (member === undefined) continue
       const copy = new Uint8Array(assignment)
-      this.members.change(member, () => { member.assignment = copy })
+      this.members.change(member, () => {
+        member.assignment = copy
+      })
       assignments.push([memberId, copy])
     }
     this.#entries.push({ kind: 'assigned', id: this.groupId, generation: this.generation, assignments })
@@ -362,7 +397,12 @@ export class Group {
       if (member.syncing === null) continue
       const { protocolType, protocolName } = this
       if (errorCode !== ErrorCode.NONE) refuseSync(member.syncing, errorCode, out)
-      else out.tell(member.syncing.replyTo, synced(member.syncing, { protocolType, protocolName, assignment: member.assignment }))
+      else {
+        out.tell(
+          member.syncing.replyTo,
+          synced(member.syncing, { protocolType, protocolName, assignment: member.assignment })
+        )
+      }
       member.syncing = null
       this.#renew(member, now)
     }
@@ -427,7 +467,9 @@ export class Group {
 
   /** Answers what the member still waits for. */
   #dismiss (member: Member, errorCode: number, out: Answers): void {
-    if (member.joining !== null) refuseJoin(member.joining, errorCode === ErrorCode.UNKNOWN_MEMBER_ID ? '' : member.memberId, errorCode, out)
+    if (member.joining !== null) {
+      refuseJoin(member.joining, errorCode === ErrorCode.UNKNOWN_MEMBER_ID ? '' : member.memberId, errorCode, out)
+    }
     if (member.syncing !== null) refuseSync(member.syncing, errorCode, out)
     member.joining = null
     member.syncing = null
@@ -440,7 +482,11 @@ export class Group {
    * Returns why this group may not commit, 0 if it may. A commit keeps its member's session.
    * @param isPart  of a transaction: older producers do not say for which member
    */
-  checkCommit ({ memberId, instanceId, generation }: Pick<OffsetCommit, 'memberId' | 'instanceId' | 'generation'>, now: number, isPart = false): number {
+  checkCommit (
+    { memberId, instanceId, generation }: Pick<OffsetCommit, 'memberId' | 'instanceId' | 'generation'>,
+    now: number,
+    isPart = false
+  ): number {
     const isAnonymous = isPart && memberId === '' && instanceId === null
     if ((this.state === 'Empty' || isAnonymous) && generation < 0) return ErrorCode.NONE
     const refusal = this.members.check(memberId, instanceId)

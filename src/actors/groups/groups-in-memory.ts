@@ -13,7 +13,15 @@ import { partitionBytesMax } from './group-config.ts'
 import { GroupCoordinator, type GroupCoordinatorOptions } from './group-coordinator.ts'
 import { GroupTable } from './group-table.ts'
 import { memberBytes, objectBytes } from './member.ts'
-import type { ContinueGroup, GroupMessage, GroupRequest, GroupsHandedOver, HandOverGroups, OffsetCommit, OffsetsCommitted } from './messages.ts'
+import type {
+  ContinueGroup,
+  GroupMessage,
+  GroupRequest,
+  GroupsHandedOver,
+  HandOverGroups,
+  OffsetCommit,
+  OffsetsCommitted
+} from './messages.ts'
 
 /** Steps that are under way to the partitions. */
 const openMax = 100
@@ -25,8 +33,8 @@ const attemptsMax = 10
 
 /** One step of the way of a group. */
 type Move =
-  | Pick<ContinueGroup, 'kind' | 'groupId' | 'changed'>
-  | Pick<OffsetCommit, 'kind' | 'groupId' | 'generation' | 'memberId' | 'instanceId' | 'topics'>
+  Pick<ContinueGroup, 'kind' | 'groupId' | 'changed'> |
+  Pick<OffsetCommit, 'kind' | 'groupId' | 'generation' | 'memberId' | 'instanceId' | 'topics'>
 
 export interface GroupsInMemoryOptions extends Omit<GroupCoordinatorOptions, 'table' | 'decisions'> {
   /** What each of the partitions takes. */
@@ -36,7 +44,10 @@ export interface GroupsInMemoryOptions extends Omit<GroupCoordinatorOptions, 'ta
 }
 
 /** A coordinator without a log: what it decides is committed at once, and ends with the broker. */
-export function groupsInMemory (options: Omit<GroupCoordinatorOptions, 'table' | 'decisions'>, table = new GroupTable()): GroupCoordinator {
+export function groupsInMemory (
+  options: Omit<GroupCoordinatorOptions, 'table' | 'decisions'>,
+  table = new GroupTable()
+): GroupCoordinator {
   return new GroupCoordinator({ ...options, table, decisions: new MemoryDecisions(table) })
 }
 
@@ -63,17 +74,29 @@ export class GroupsInMemory implements Actor {
     this.#coordinator = groupsInMemory(options, this.#table)
   }
 
-  get memberCount (): number { return this.#coordinator?.memberCount ?? 0 }
+  get memberCount (): number {
+    return this.#coordinator?.memberCount ?? 0
+  }
 
   receive (message: Message, out: Outbox, now: number): void {
     switch (message.kind) {
-      case 'hand-over-groups': this.#handOver(message as HandOverGroups, out); break
-      case 'group-continued': this.#moved(message as Reply, [], out); break
-      case 'offsets-committed': this.#moved(message as Reply, (message as OffsetsCommitted).errorCodes, out); break
-      case 'undeliverable': this.#again(message as Reply); break
+      case 'hand-over-groups':
+        this.#handOver(message as HandOverGroups, out)
+        break
+      case 'group-continued':
+        this.#moved(message as Reply, [], out)
+        break
+      case 'offsets-committed':
+        this.#moved(message as Reply, (message as OffsetsCommitted).errorCodes, out)
+        break
+      case 'undeliverable':
+        this.#again(message as Reply)
+        break
       default:
         if (this.#coordinator !== undefined) this.#coordinator.receive(message as GroupMessage, out, now)
-        else if ('replyTo' in message) out.tell((message as Request).replyTo, undeliverable((message as Request).correlation, 'moved'))
+        else if ('replyTo' in message) {
+          out.tell((message as Request).replyTo, undeliverable((message as Request).correlation, 'moved'))
+        }
     }
   }
 
@@ -85,7 +108,12 @@ export class GroupsInMemory implements Actor {
     if (request.to.length === 0) return this.#giveUp(request, out)
     this.#asked = request
     if (this.#coordinator !== undefined) {
-      if (!this.#fits(request.to.length)) return this.#complain({}, 'consumer groups stay in memory, as one partition of their topic would get too many of them; delete groups that nobody needs')
+      if (!this.#fits(request.to.length)) {
+        return this.#complain(
+          {},
+          'consumer groups stay in memory, as one partition of their topic would get too many of them; delete groups that nobody needs'
+        )
+      }
       this.#end(out)
       for (const [groupId, { changed, offsets }] of this.#table.groups) {
         this.#left.push(...commitsOf(groupId, offsets))
@@ -109,7 +137,12 @@ export class GroupsInMemory implements Actor {
     if (this.#coordinator !== undefined && this.#coordinator.groupCount > 0) return
     this.#end(out)
     const groups = this.#table.groups.size
-    if (groups > 0) this.#complain({ groups }, 'a partition of the topic of consumer groups was lost before they were in it: their offsets are lost')
+    if (groups > 0) {
+      this.#complain(
+        { groups },
+        'a partition of the topic of consumer groups was lost before they were in it: their offsets are lost'
+      )
+    }
     out.tell<GroupsHandedOver>(replyTo, { kind: 'groups-handed-over', correlation, isLost: true })
   }
 
@@ -120,7 +153,9 @@ export class GroupsInMemory implements Actor {
     const isOver = this.#refused.length === 0 || this.#attempts >= attemptsMax
     if (this.#refused.length > 0) {
       const groups = new Set(this.#refused.map(({ groupId }) => groupId))
-      const text = `cannot move offsets of consumer groups into their topic; ${isOver ? 'they are lost' : 'trying again'}`
+      const text = `cannot move offsets of consumer groups into their topic; ${
+        isOver ? 'they are lost' : 'trying again'
+      }`
       this.#complain({ commits: this.#refused.length, groups: [...groups].slice(0, 10) }, text)
     }
     if (!isOver) return

@@ -71,8 +71,18 @@ export class Member {
   }
 
   save (): SavedMember {
-    const { memberId, instanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, protocols, assignment } = this
-    return { memberId, instanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, protocols: [...protocols], assignment }
+    const { memberId, instanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, protocols, assignment } =
+      this
+    return {
+      memberId,
+      instanceId,
+      clientId,
+      clientHost,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      protocols: [...protocols],
+      assignment
+    }
   }
 }
 

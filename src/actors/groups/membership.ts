@@ -26,15 +26,29 @@ export class Membership {
     this.#usage = usage
   }
 
-  get size (): number { return this.#members.size }
+  get size (): number {
+    return this.#members.size
+  }
   /** The members with their metadata, without assignments and newcomers. */
-  get joinBytes (): number { return this.#joinBytes }
-  get bytes (): number { return this.#joinBytes + this.#assignmentBytes }
-  get (memberId: string): Member | undefined { return this.#members.get(memberId) }
-  [Symbol.iterator] (): IterableIterator<Member> { return this.#members.values() }
+  get joinBytes (): number {
+    return this.#joinBytes
+  }
+  get bytes (): number {
+    return this.#joinBytes + this.#assignmentBytes
+  }
+  get (memberId: string): Member | undefined {
+    return this.#members.get(memberId)
+  }
+  [Symbol.iterator] (): IterableIterator<Member> {
+    return this.#members.values()
+  }
   /** Newcomers that were told their id and have not come again with it; each until its deadline. */
-  get pending (): ReadonlyMap<string, Deadline> { return this.#pending }
-  staticMemberId (instanceId: string): string | undefined { return this.#static.get(instanceId) }
+  get pending (): ReadonlyMap<string, Deadline> {
+    return this.#pending
+  }
+  staticMemberId (instanceId: string): string | undefined {
+    return this.#static.get(instanceId)
+  }
 
   /** The member that a JoinGroup is from, or whose place it takes. */
   presentOf ({ memberId, instanceId }: Pick<JoinGroup, 'memberId' | 'instanceId'>): Member | undefined {
@@ -70,7 +84,9 @@ export class Membership {
   }
 
   /** Rebalances do not wait for this newcomer any more. Returns false if they did not before. */
-  stopAwaiting (memberId: string): boolean { return this.#awaited.delete(memberId) }
+  stopAwaiting (memberId: string): boolean {
+    return this.#awaited.delete(memberId)
+  }
 
   add (member: Member): void {
     assert(!this.#members.has(member.memberId), 'a member is added once')
@@ -132,7 +148,9 @@ export class Membership {
   /** True if every member supports this protocol, `except` left out. */
   isCommon (protocolName: string, except?: Member): boolean {
     const supporters = this.#supporters.get(protocolName) ?? 0
-    return except === undefined ? supporters === this.size : supporters - Number(except.protocols.has(protocolName)) === this.size - 1
+    return except === undefined
+      ? supporters === this.size
+      : supporters - Number(except.protocols.has(protocolName)) === this.size - 1
   }
 
   /** The common protocol that most members like best; of equals the one that the longest-standing member likes. */

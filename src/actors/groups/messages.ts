@@ -47,7 +47,11 @@ export interface Joined extends Reply {
   readonly skipAssignment: boolean
   readonly memberId: string
   /** Filled for the leader alone. */
-  readonly members: readonly { readonly memberId: string, readonly instanceId: string | null, readonly metadata: Uint8Array }[]
+  readonly members: readonly {
+    readonly memberId: string
+    readonly instanceId: string | null
+    readonly metadata: Uint8Array
+  }[]
 }
 
 /** Asks for the member's assignment; the leader's carries everybody's. Answered when the leader's has come. */
@@ -95,7 +99,11 @@ export interface Left extends Reply {
   readonly kind: 'left'
   /** Of the whole request; versions without a list answer the only member's error where this is 0. */
   readonly errorCode: number
-  readonly members: readonly { readonly memberId: string, readonly instanceId: string | null, readonly errorCode: number }[]
+  readonly members: readonly {
+    readonly memberId: string
+    readonly instanceId: string | null
+    readonly errorCode: number
+  }[]
 }
 
 /** The asker has checked that the partitions exist: the coordinator does not know topics. */
@@ -108,7 +116,12 @@ export interface OffsetCommit extends Request {
   readonly instanceId: string | null
   readonly topics: readonly {
     readonly id: TopicId
-    readonly partitions: readonly { readonly partition: number, readonly offset: number, readonly leaderEpoch: number, readonly metadata: string | null }[]
+    readonly partitions: readonly {
+      readonly partition: number
+      readonly offset: number
+      readonly leaderEpoch: number
+      readonly metadata: string | null
+    }[]
   }[]
 }
 
@@ -155,7 +168,13 @@ export interface FetchedGroup {
   readonly topics: readonly {
     readonly id: TopicId
     /** `offset` and `leaderEpoch` are -1 and `metadata` is empty where nothing is committed. */
-    readonly partitions: readonly { readonly partition: number, readonly offset: number, readonly leaderEpoch: number, readonly metadata: string, readonly errorCode: number }[]
+    readonly partitions: readonly {
+      readonly partition: number
+      readonly offset: number
+      readonly leaderEpoch: number
+      readonly metadata: string
+      readonly errorCode: number
+    }[]
   }[]
   /**
    * If the asker did not know all topics, or nothing is committed in some partition: all other topics that the group has offsets in. One that
@@ -175,7 +194,10 @@ export interface OffsetsDeleted extends Reply {
   readonly kind: 'offsets-deleted'
   /** Of the whole request; `topics` is empty then. */
   readonly errorCode: number
-  readonly topics: readonly { readonly id: TopicId, readonly partitions: readonly { readonly partition: number, readonly errorCode: number }[] }[]
+  readonly topics: readonly {
+    readonly id: TopicId
+    readonly partitions: readonly { readonly partition: number, readonly errorCode: number }[]
+  }[]
 }
 
 /** For the lag of all groups. A coordinator that was deposed and does not know it yet answers with older offsets. */
@@ -196,7 +218,9 @@ export interface CommittedGroup {
   readonly groupId: string
   /** The names of all topics that its members read; null: it has no members, or they cannot be understood. */
   readonly subscribed: readonly string[] | null
-  readonly topics: ReadonlyArray<{ readonly id: TopicId, readonly offsets: ReadonlyArray<readonly [partition: number, offset: number]> }>
+  readonly topics: ReadonlyArray<
+    { readonly id: TopicId, readonly offsets: ReadonlyArray<readonly [partition: number, offset: number]> }
+  >
 }
 
 export type { CheckTopics, ForgetTopic }
@@ -251,7 +275,12 @@ export interface ListGroups extends Request {
 
 export interface GroupsListed extends Reply {
   readonly kind: 'groups-listed'
-  readonly groups: readonly { readonly groupId: string, readonly protocolType: string, readonly state: GroupState, readonly type: 'classic' }[]
+  readonly groups: readonly {
+    readonly groupId: string
+    readonly protocolType: string
+    readonly state: GroupState
+    readonly type: 'classic'
+  }[]
 }
 
 export interface DeleteGroups extends Request {
@@ -292,12 +321,39 @@ export interface GroupContinued extends Reply {
 }
 
 /** The coordinator's own timer, for its earliest deadline. */
-export interface GroupTimer extends Message { readonly kind: 'group-timer' }
+export interface GroupTimer extends Message {
+  readonly kind: 'group-timer'
+}
 
-export type GroupRequest = JoinGroup | SyncGroup | Heartbeat | LeaveGroup | OffsetCommit | TransactionOffsetCommit | OffsetFetch | OffsetDelete |
-  ListCommitted | DescribeGroups | ListGroups | DeleteGroups | ContinueGroup | WriteMarkers
-export type GroupReply = Joined | Synced | HeartbeatTaken | Left | OffsetsCommitted | OffsetsFetched | OffsetsDeleted | CommittedListed |
-  GroupsDescribed | GroupsListed | GroupsDeleted | GroupContinued | MarkersWritten
+export type GroupRequest =
+  JoinGroup |
+  SyncGroup |
+  Heartbeat |
+  LeaveGroup |
+  OffsetCommit |
+  TransactionOffsetCommit |
+  OffsetFetch |
+  OffsetDelete |
+  ListCommitted |
+  DescribeGroups |
+  ListGroups |
+  DeleteGroups |
+  ContinueGroup |
+  WriteMarkers
+export type GroupReply =
+  Joined |
+  Synced |
+  HeartbeatTaken |
+  Left |
+  OffsetsCommitted |
+  OffsetsFetched |
+  OffsetsDeleted |
+  CommittedListed |
+  GroupsDescribed |
+  GroupsListed |
+  GroupsDeleted |
+  GroupContinued |
+  MarkersWritten
 export type GroupMessage = GroupRequest | ForgetTopic | TopicsNamed | GroupTimer
 
 const kinds: { readonly [Kind in GroupMessage['kind']]: true } = {

@@ -20,7 +20,9 @@ export class OffsetExpiry {
   /** Returns the topics without a commit since `moment` in some group. */
   candidates (moment: number): ReadonlySet<TopicId> {
     const ids = new Set<TopicId>()
-    for (const [groupId, group] of this.#table.groups) for (const [id] of this.#idle(groupId, group, moment)) ids.add(id)
+    for (const [groupId, group] of this.#table.groups) {
+      for (const [id] of this.#idle(groupId, group, moment)) ids.add(id)
+    }
     return ids
   }
 
@@ -39,7 +41,13 @@ export class OffsetExpiry {
   }
 
   /** The last member of an empty group may have read any topic until it left. */
-  #idle (groupId: string, { changed, offsets, isEmpty }: TableGroup, moment: number): ReturnType<TableGroup['offsets']['idleSince']> {
-    return !this.#isSettled(groupId) || (isEmpty && changed !== undefined && changed.at > moment) ? [] : offsets.idleSince(moment)
+  #idle (
+    groupId: string,
+    { changed, offsets, isEmpty }: TableGroup,
+    moment: number
+  ): ReturnType<TableGroup['offsets']['idleSince']> {
+    return !this.#isSettled(groupId) || (isEmpty && changed !== undefined && changed.at > moment)
+      ? []
+      : offsets.idleSince(moment)
   }
 }

@@ -68,8 +68,11 @@ export class OffsetFetches {
 
   #isPending ({ groups }: OffsetFetch): boolean {
     const { pending } = this.#options.table
-    return groups.some(({ groupId, topics }) => pending.has(groupId) && (topics === null || topics.some(({ id, partitions }) =>
-      partitions.some(partition => pending.hasPartition(groupId, id, partition)))))
+    return groups.some(({ groupId, topics }) =>
+      pending.has(groupId) &&
+      (topics === null ||
+        topics.some(({ id, partitions }) => partitions.some(partition => pending.hasPartition(groupId, id, partition))))
+    )
   }
 
   #end (request: OffsetFetch, out: Answers): void {
@@ -78,20 +81,31 @@ export class OffsetFetches {
   }
 
   #answer ({ replyTo, correlation, groups, requiresStable = false }: OffsetFetch, out: Answers): void {
-    const reply: OffsetsFetched = { kind: 'offsets-fetched', correlation, groups: groups.map(group => this.#fetchGroup(group, requiresStable)) }
+    const reply: OffsetsFetched = {
+      kind: 'offsets-fetched',
+      correlation,
+      groups: groups.map(group => this.#fetchGroup(group, requiresStable))
+    }
     out.tell(replyTo, reply)
   }
 
-  #fetchGroup ({ groupId, topics: asked, isPartial }: OffsetFetch['groups'][number], requiresStable: boolean): FetchedGroup {
+  #fetchGroup (
+    { groupId, topics: asked, isPartial }: OffsetFetch['groups'][number],
+    requiresStable: boolean
+  ): FetchedGroup {
     const { groups, pending } = this.#options.table
     const offsets = groups.get(groupId)?.offsets ?? noOffsets
-    const isUnstable = (id: TopicId, partition: number): boolean => requiresStable && pending.hasPartition(groupId, id, partition)
+    const isUnstable = (id: TopicId, partition: number): boolean =>
+      requiresStable && pending.hasPartition(groupId, id, partition)
     const topics = offsets.fetch(asked).map(({ id, partitions }) => ({
-      id, partitions: partitions.map(row => isUnstable(id, row.partition) ? { ...row, ...unstable } : row)
+      id,
+      partitions: partitions.map(row => isUnstable(id, row.partition) ? { ...row, ...unstable } : row)
     }))
     const lacks = isPartial || topics.some(({ partitions }) => partitions.some(({ offset }) => offset === -1))
     const found = new Set(topics.map(({ id }) => id))
-    const others = lacks ? [...pending.topics([groupId]).union(new Set(offsets.topics))].filter(id => !found.has(id)) : []
+    const others = lacks
+      ? [...pending.topics([groupId]).union(new Set(offsets.topics))].filter(id => !found.has(id))
+      : []
     return { groupId, errorCode: ErrorCode.NONE, topics, others }
   }
 }

@@ -53,7 +53,9 @@ export class OffsetRequests {
     for (const { id, partitions } of request.topics) {
       const offsets: SavedOffset[] = []
       for (const { partition, offset, leaderEpoch, metadata } of partitions) {
-        const errorCode = refusal === ErrorCode.NONE ? this.#admit(present?.metadataBytes(id, partition), metadata ?? '', offsetBytes, size) : refusal
+        const errorCode = refusal === ErrorCode.NONE
+          ? this.#admit(present?.metadataBytes(id, partition), metadata ?? '', offsetBytes, size)
+          : refusal
         if (errorCode === ErrorCode.NONE) offsets.push([partition, offset, leaderEpoch, metadata ?? ''])
         errorCodes.push(errorCode)
       }
@@ -66,11 +68,19 @@ export class OffsetRequests {
       added.bytes += objectBytes + textBytes(groupId)
     }
     const fields = { id: groupId, at, topics: committed }
-    if (transaction === undefined) return this.#decide([{ kind: 'offsets', ...fields }], added, request, () => reply, out)
+    if (transaction === undefined) {
+      return this.#decide([{ kind: 'offsets', ...fields }], added, request, () => reply, out)
+    }
     // Its marker may have come first: then they are void, and whoever asks again hears how the transaction stands.
     const ended: GroupReply = { ...reply, errorCodes: errorCodes.map(() => ErrorCode.CONCURRENT_TRANSACTIONS) }
     const { producerId, number } = transaction
-    this.#decide([{ kind: 'offsets-pending', ...fields, ...transaction }], added, request, () => this.#table.pending.isOpen(producerId, number) ? reply : ended, out)
+    this.#decide(
+      [{ kind: 'offsets-pending', ...fields, ...transaction }],
+      added,
+      request,
+      () => this.#table.pending.isOpen(producerId, number) ? reply : ended,
+      out
+    )
   }
 
   /**
@@ -85,7 +95,9 @@ export class OffsetRequests {
     const entryBytes = size.entryBytes + offsetBytes + metadataBytes
     if (entryBytes > config.entryBytesMax) return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
     const isNew = present === undefined
-    if (isNew && committedPartitions + added.committedPartitions >= config.committedPartitionsMax) return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
+    if (isNew && committedPartitions + added.committedPartitions >= config.committedPartitionsMax) {
+      return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
+    }
     const growth = isNew ? offsetBytes + metadataBytes : Math.max(metadataBytes - present, 0)
     if (growth > 0 && bytes + added.bytes + growth > config.bytesMax) return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
     size.entryBytes = entryBytes
@@ -118,7 +130,12 @@ export class OffsetRequests {
       if (errorCode === ErrorCode.NONE && partitions.length > 0) gone.push([id, partitions])
       return { id, partitions: partitions.map(partition => ({ partition, errorCode })) }
     })
-    const reply: GroupReply = { kind: 'offsets-deleted', correlation: request.correlation, errorCode: ErrorCode.NONE, topics }
+    const reply: GroupReply = {
+      kind: 'offsets-deleted',
+      correlation: request.correlation,
+      errorCode: ErrorCode.NONE,
+      topics
+    }
     if (gone.length === 0) return out.tell(request.replyTo, reply)
     this.#decide([{ kind: 'offsets-gone', id: request.groupId, topics: gone }], nothing, request, () => reply, out)
   }

@@ -37,12 +37,23 @@ interface OpenTransaction {
   readonly groups: Set<string>
 }
 
-type SavedTransaction = readonly [producerId: number, epoch: number, number: number, at: number, groups: readonly string[]]
-type SavedGroupOffsets = readonly [id: string, offsets: ReadonlyArray<readonly [producerId: number, topic: TopicId, offset: SavedOffset]>]
+type SavedTransaction = readonly [
+  producerId: number,
+  epoch: number,
+  number: number,
+  at: number,
+  groups: readonly string[]
+]
+type SavedGroupOffsets = readonly [
+  id: string,
+  offsets: ReadonlyArray<readonly [producerId: number, topic: TopicId, offset: SavedOffset]>
+]
 /** Versions before 0.2 neither write nor read the time. */
 type SavedEnd = readonly [producerId: number, number: number, at?: number]
 export type SavedPending = readonly [
-  transactions: readonly SavedTransaction[], groups: readonly SavedGroupOffsets[], ended: readonly SavedEnd[]
+  transactions: readonly SavedTransaction[],
+  groups: readonly SavedGroupOffsets[],
+  ended: readonly SavedEnd[]
 ]
 
 const keyOf = (topic: TopicId, partition: number): string => `${topic}/${partition}`
@@ -61,40 +72,66 @@ export class PendingOffsets implements OpenTransactions {
   constructor (usage: Usage, [transactions, groups, ended]: SavedPending = [[], [], []]) {
     this.#usage = usage
     this.#ended = new Map(ended.map(end => [end[0], end]))
-    for (const [producerId, epoch, number, at, groups] of transactions) this.#transactions.set(producerId, { epoch, number, at, groups: new Set(groups) })
-    for (const [id, offsets] of groups) for (const [producerId, topic, offset] of offsets) this.#put(id, producerId, { topic, offset })
+    for (const [producerId, epoch, number, at, groups] of transactions) {
+      this.#transactions.set(producerId, { epoch, number, at, groups: new Set(groups) })
+    }
+    for (const [id, offsets] of groups) {
+      for (const [producerId, topic, offset] of offsets) this.#put(id, producerId, { topic, offset })
+    }
   }
 
   /** There has never been a transaction. */
-  get isUnused (): boolean { return this.#transactions.size === 0 && this.#ended.size === 0 }
+  get isUnused (): boolean {
+    return this.#transactions.size === 0 && this.#ended.size === 0
+  }
 
-  get isEmpty (): boolean { return this.#groups.size === 0 }
+  get isEmpty (): boolean {
+    return this.#groups.size === 0
+  }
 
   /** Whether the group waits for the end of a transaction. */
-  has (id: string): boolean { return this.#groups.has(id) }
+  has (id: string): boolean {
+    return this.#groups.has(id)
+  }
 
-  hasPartition (id: string, topic: TopicId, partition: number): boolean { return this.#groups.get(id)?.has(keyOf(topic, partition)) === true }
+  hasPartition (id: string, topic: TopicId, partition: number): boolean {
+    return this.#groups.get(id)?.has(keyOf(topic, partition)) === true
+  }
 
   /** Topics in which something is pending. @param ids  of the groups; left out: all */
   topics (ids: Iterable<string> = this.#groups.keys()): ReadonlySet<TopicId> {
     const topics = new Set<TopicId>()
-    for (const id of ids) for (const producers of this.#groups.get(id)?.values() ?? []) for (const { topic } of producers.values()) topics.add(topic)
+    for (const id of ids) {
+      for (const producers of this.#groups.get(id)?.values() ?? []) {
+        for (const { topic } of producers.values()) topics.add(topic)
+      }
+    }
     return topics
   }
 
-  openEpoch (producerId: number): number | undefined { return this.#transactions.get(producerId)?.epoch }
+  openEpoch (producerId: number): number | undefined {
+    return this.#transactions.get(producerId)?.epoch
+  }
 
   /** The number of the producer's open transaction. */
-  openFrom (producerId: number): number | undefined { return this.#transactions.get(producerId)?.number }
+  openFrom (producerId: number): number | undefined {
+    return this.#transactions.get(producerId)?.number
+  }
 
   /** @returns the producers whose transactions have offsets here since `moment` or longer, and nothing newer */
-  openSince (moment: number): number[] { return Array.from(this.#transactions).filter(([, { at }]) => at <= moment).map(([producerId]) => producerId) }
+  openSince (moment: number): number[] {
+    return Array.from(this.#transactions).filter(([, { at }]) => at <= moment).map(([producerId]) => producerId)
+  }
 
   /** The transaction has offsets here, and no marker. */
-  isOpen (producerId: number, number: number): boolean { return this.#transactions.get(producerId)?.number === number }
+  isOpen (producerId: number, number: number): boolean {
+    return this.#transactions.get(producerId)?.number === number
+  }
 
   /** It, or a later one, has its marker. */
-  hasEnded (producerId: number, number: number): boolean { return (this.#ended.get(producerId)?.[1] ?? -1) >= number }
+  hasEnded (producerId: number, number: number): boolean {
+    return (this.#ended.get(producerId)?.[1] ?? -1) >= number
+  }
 
   /** @returns false: the transaction has ended */
   add ({ id, at, producerId, epoch, number, topics }: OffsetsPending): boolean {
@@ -109,7 +146,9 @@ export class PendingOffsets implements OpenTransactions {
   }
 
   /** @returns what is committed by that */
-  end ({ producerId, number, isCommit, at }: OffsetsEnded): ReadonlyArray<{ readonly id: string, readonly topic: TopicId, readonly committed: SavedOffset }> {
+  end (
+    { producerId, number, isCommit, at }: OffsetsEnded
+  ): ReadonlyArray<{ readonly id: string, readonly topic: TopicId, readonly committed: SavedOffset }> {
     if (this.hasEnded(producerId, number)) return []
     this.#ended.delete(producerId)
     this.#ended.set(producerId, [producerId, number, at])
@@ -149,9 +188,20 @@ export class PendingOffsets implements OpenTransactions {
 
   save (): SavedPending {
     return [
-      Array.from(this.#transactions, ([producerId, { epoch, number, at, groups }]) => [producerId, epoch, number, at, [...groups]]),
-      Array.from(this.#groups, ([id, partitions]) =>
-        [id, [...partitions.values().flatMap(producers => producers.entries().map(([producerId, { topic, offset }]) => [producerId, topic, offset] as const))]]),
+      Array.from(
+        this.#transactions,
+        ([producerId, { epoch, number, at, groups }]) => [producerId, epoch, number, at, [...groups]]
+      ),
+      Array.from(
+        this.#groups,
+        (
+          [id, partitions]
+        ) => [id, [
+          ...partitions.values().flatMap(producers =>
+            producers.entries().map(([producerId, { topic, offset }]) => [producerId, topic, offset] as const)
+          )
+        ]]
+      ),
       [...this.#ended.values()]
     ]
   }
@@ -196,7 +246,7 @@ export class PendingOffsets implements OpenTransactions {
     if (partitions!.size === 0) this.#groups.delete(id)
   }
 
-  #count ({ offset: [,,, metadata] }: PendingOffset, sign: 1 | -1): void {
+  #count ({ offset: [, , , metadata] }: PendingOffset, sign: 1 | -1): void {
     this.#usage.committedPartitions += sign
     this.#usage.bytes += sign * (pendingBytes + Buffer.byteLength(metadata))
   }

@@ -15,7 +15,13 @@ import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox, Question, Reply } from '../../runtime/actor.ts'
 import { hangingPace, Outcomes } from '../participants/outcomes.ts'
-import type { JoinTransaction, MarkersWritten, OutcomeKnown, TransactionJoined, WriteMarkers } from '../transactions/messages.ts'
+import type {
+  JoinTransaction,
+  MarkersWritten,
+  OutcomeKnown,
+  TransactionJoined,
+  WriteMarkers
+} from '../transactions/messages.ts'
 import { refuse } from './answers.ts'
 import type { GroupEntry, OffsetsEnded, OffsetsPending } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
@@ -65,7 +71,12 @@ export class TransactionOffsets {
   constructor (options: TransactionOffsetsOptions) {
     const { place, wallMs } = options
     this.#options = options
-    if (place !== undefined) this.#outcomes = new Outcomes(place.network, (producerId, _epoch, outcome, out, now) => this.#found(producerId, outcome, wallMs(now), out))
+    if (place !== undefined) {
+      this.#outcomes = new Outcomes(
+        place.network,
+        (producerId, _epoch, outcome, out, now) => this.#found(producerId, outcome, wallMs(now), out)
+      )
+    }
   }
 
   /** Asks the transaction's coordinator, whose answer goes to {@link answered}. */
@@ -75,9 +86,23 @@ export class TransactionOffsets {
     if (this.#asked.size >= waitingMax) return answerAll(request, ErrorCode.CONCURRENT_TRANSACTIONS, out)
     const { transactionalId, producerId, epoch, adds } = request
     const question: Question<JoinTransaction> = {
-      kind: 'join-transaction', transactionalId, producerId, epoch, connection: 0, topics: [[place.topicId, [place.partition]]], adds, waitMs: coordinatorMs
+      kind: 'join-transaction',
+      transactionalId,
+      producerId,
+      epoch,
+      connection: 0,
+      topics: [[place.topicId, [place.partition]]],
+      adds,
+      waitMs: coordinatorMs
     }
-    this.#asked.set(out.ask<AskLeader>(place.network, { kind: 'ask-leader', place: { transactionalId }, question, waitMs: askMs }, heldMsMax), request)
+    this.#asked.set(
+      out.ask<AskLeader>(
+        place.network,
+        { kind: 'ask-leader', place: { transactionalId }, question, waitMs: askMs },
+        heldMsMax
+      ),
+      request
+    )
   }
 
   /** @returns false: this is no answer to a question of it; a commit, if it may go on to its group */
@@ -85,10 +110,13 @@ export class TransactionOffsets {
     const request = this.#asked.get(reply.correlation)
     if (request === undefined) return this.#outcomes?.answered(reply, this.#options.table.pending, out, now) === true
     this.#asked.delete(reply.correlation)
-    const { errorCode, number, missing }: Pick<TransactionJoined, 'errorCode' | 'number' | 'missing'> = reply.kind === 'transaction-joined'
-      ? reply as TransactionJoined
-      : { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, number: 0, missing: [] }
-    const refusal = errorCode === ErrorCode.NONE && missing.length > 0 ? ErrorCode.TRANSACTION_ABORTABLE : errorForProducer(errorCode)
+    const { errorCode, number, missing }: Pick<TransactionJoined, 'errorCode' | 'number' | 'missing'> =
+      reply.kind === 'transaction-joined'
+        ? reply as TransactionJoined
+        : { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, number: 0, missing: [] }
+    const refusal = errorCode === ErrorCode.NONE && missing.length > 0
+      ? ErrorCode.TRANSACTION_ABORTABLE
+      : errorForProducer(errorCode)
     if (refusal !== ErrorCode.NONE) answerAll(request, refusal, out)
     // Older producers keep their identity, so this may be of an earlier transaction, which must not put its offsets into the present one.
     else if (!this.#hear(request)) answerAll(request, ErrorCode.NETWORK_EXCEPTION, out)
@@ -115,10 +143,21 @@ export class TransactionOffsets {
     const { correlation, markers, replyTo } = request
     const entries = markers
       .filter(({ producerId, number }) => !pending.hasEnded(producerId, number))
-      .map(({ producerId, number, isCommit }): OffsetsEnded => ({ kind: 'offsets-ended', producerId, number, isCommit, at }))
+      .map(({ producerId, number, isCommit }): OffsetsEnded => ({
+        kind: 'offsets-ended',
+        producerId,
+        number,
+        isCommit,
+        at
+      }))
     const done = (committed: boolean, out: Outbox): void => {
-      if (committed) out.tell<MarkersWritten>(replyTo, { kind: 'markers-written', correlation, errorCodes: markers.map(() => ErrorCode.NONE) })
-      else refuse(request, out)
+      if (committed) {
+        out.tell<MarkersWritten>(replyTo, {
+          kind: 'markers-written',
+          correlation,
+          errorCodes: markers.map(() => ErrorCode.NONE)
+        })
+      } else refuse(request, out)
     }
     if (entries.length === 0) done(true, out)
     else decisions.decide(entries, done, out)
@@ -127,7 +166,9 @@ export class TransactionOffsets {
   /** Looks for transactions that hang: their coordinator has lost them, or this partition their marker. Call it now and then. */
   look (out: Outbox, now: number): void {
     const { table: { pending }, wallMs } = this.#options
-    for (const producerId of pending.openSince(wallMs(now) - hangingPace.openMsMax)) this.#outcomes?.search(producerId, pending, out)
+    for (const producerId of pending.openSince(wallMs(now) - hangingPace.openMsMax)) {
+      this.#outcomes?.search(producerId, pending, out)
+    }
   }
 
   /** @param outcome  of the producer's newest transaction; undefined: nobody knows one */
@@ -137,7 +178,11 @@ export class TransactionOffsets {
     const isIt = outcome?.number === number
     if (isIt && outcome.outcome === 'open') return
     // If there has been another one since, nobody knows how this one ended.
-    decisions.decide([{ kind: 'offsets-ended', producerId, number, isCommit: isIt && outcome.outcome === 'committed', at }], () => {}, out)
+    decisions.decide(
+      [{ kind: 'offsets-ended', producerId, number, isCommit: isIt && outcome.outcome === 'committed', at }],
+      () => {},
+      out
+    )
   }
 
   /** Clients send again what waits. */
@@ -147,7 +192,11 @@ export class TransactionOffsets {
 }
 
 function answerAll ({ replyTo, correlation, topics }: TransactionOffsetCommit, errorCode: number, out: Outbox): void {
-  out.tell<OffsetsCommitted>(replyTo, { kind: 'offsets-committed', correlation, errorCodes: topics.flatMap(({ partitions }) => partitions.map(() => errorCode)) })
+  out.tell<OffsetsCommitted>(replyTo, {
+    kind: 'offsets-committed',
+    correlation,
+    errorCodes: topics.flatMap(({ partitions }) => partitions.map(() => errorCode))
+  })
 }
 
 /** Where the transaction's coordinator cannot be asked, whoever asks again may find that it can. The group's coordinator is the right one. */
@@ -155,7 +204,9 @@ function errorForProducer (errorCode: number): number {
   switch (errorCode) {
     case ErrorCode.NOT_COORDINATOR:
     case ErrorCode.COORDINATOR_NOT_AVAILABLE:
-    case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS: return ErrorCode.CONCURRENT_TRANSACTIONS
-    default: return errorCode
+    case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+      return ErrorCode.CONCURRENT_TRANSACTIONS
+    default:
+      return errorCode
   }
 }

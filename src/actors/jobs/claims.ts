@@ -51,9 +51,16 @@ interface Claim {
 }
 export type { Claim }
 
-export interface ClaimOver extends Message { readonly kind: 'claim-over', readonly token: number }
+export interface ClaimOver extends Message {
+  readonly kind: 'claim-over'
+  readonly token: number
+}
 /** A job whose body could not be read is to be given out again. */
-export interface JobAgain extends Message { readonly kind: 'job-again', readonly row: number, readonly id: number }
+export interface JobAgain extends Message {
+  readonly kind: 'job-again'
+  readonly row: number
+  readonly id: number
+}
 
 export interface ClaimsOptions {
   readonly replica: PendingReplica
@@ -82,22 +89,40 @@ export class Claims {
     this.#options = options
   }
 
-  get count (): number { return this.#byToken.size }
+  get count (): number {
+    return this.#byToken.size
+  }
   /** Something is to be given out at the end of a turn. */
-  get isDue (): boolean { return this.#fresh.size > 0 || this.#picked.length > 0 }
+  get isDue (): boolean {
+    return this.#fresh.size > 0 || this.#picked.length > 0
+  }
 
   /** Whether the claim with this token still waits for jobs, or for their commit. */
-  has (token: number): boolean { return this.#byToken.get(token) !== undefined }
+  has (token: number): boolean {
+    return this.#byToken.get(token) !== undefined
+  }
 
   take (request: ClaimJobs, out: Outbox): void {
     this.#open.add(request)
     const { tubes: names, token, waitMs } = request
     if (this.#isRepeated(request, out)) return
     // It could not be told whether there is a job.
-    if (waitMs <= 0 && !this.#options.replica.canAppend) return this.#answer(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    if (waitMs <= 0 && !this.#options.replica.canAppend) {
+      return this.#answer(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    }
     if (this.#isFull(names)) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
     const tubes = names.map(name => this.#options.tubes().get(name))
-    const claim: Claim = { request, tubes, limit: Math.min(Math.max(1, request.limit), claimJobsMax), jobs: [], bytes: 0, open: 0, isEnded: waitMs <= 0, isAbandoned: false, timer: undefined }
+    const claim: Claim = {
+      request,
+      tubes,
+      limit: Math.min(Math.max(1, request.limit), claimJobsMax),
+      jobs: [],
+      bytes: 0,
+      open: 0,
+      isEnded: waitMs <= 0,
+      isAbandoned: false,
+      timer: undefined
+    }
     this.#byToken.set(token, claim)
     if (this.#fill(claim, out)) return
     if (claim.isEnded) {
@@ -116,7 +141,17 @@ export class Claims {
     this.#open.add(request)
     if (this.#isRepeated(request, out)) return
     if (this.#isFull([])) return this.#answer(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
-    const claim: Claim = { request, tubes: [], limit: 1, jobs: [], bytes: 0, open: 0, isEnded: true, isAbandoned: false, timer: undefined }
+    const claim: Claim = {
+      request,
+      tubes: [],
+      limit: 1,
+      jobs: [],
+      bytes: 0,
+      open: 0,
+      isEnded: true,
+      isAbandoned: false,
+      timer: undefined
+    }
     this.#byToken.set(request.token, claim)
     if (row === -1) this.#settle(claim, out)
     else this.#give(claim, row, out)
@@ -205,10 +240,19 @@ export class Claims {
       // Another one may lead by now, and have given them to somebody else.
       confirmed.add(out, () => {
         // Their time may be over by now.
-        if (!rows.every((row, i) => !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token)) return retake()
+        if (
+          !rows.every((row, i) =>
+            !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token
+          )
+        ) return retake()
         reservations.restart(request.token, deadlineOf)
         const isRead = rows.every((_, i) => read[i] !== undefined)
-        this.#answer(request, isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR, isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [], out)
+        this.#answer(
+          request,
+          isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
+          isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [],
+          out
+        )
       })
     })
     return true
@@ -284,7 +328,9 @@ export class Claims {
     if (claim.open > 0) return
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
     // They may have been dropped and made anew.
-    if (claim.request.kind === 'claim-jobs') claim.tubes = claim.request.tubes.map(name => this.#options.tubes().get(name))
+    if (claim.request.kind === 'claim-jobs') {
+      claim.tubes = claim.request.tubes.map(name => this.#options.tubes().get(name))
+    }
     for (const tube of claim.tubes) {
       tube.waiting.add(claim)
       this.look(tube, out)
@@ -325,7 +371,12 @@ export class Claims {
   }
 }
 
-function answer ({ replyTo, correlation }: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
+function answer (
+  { replyTo, correlation }: ClaimJobs | ClaimJob,
+  errorCode: number,
+  jobs: readonly ClaimedJob[],
+  out: Outbox
+): void {
   out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode, jobs })
 }
 

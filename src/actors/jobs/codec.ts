@@ -33,7 +33,14 @@ const putJobs: MessageCodec<PutJobs> = {
       kind: 'put-jobs',
       replyTo: fields.uint32() as ActorId,
       correlation: fields.uint32(),
-      jobs: fields.list(() => ({ priority: fields.float64(), delayMs: fields.float64(), ttrMs: fields.float64(), tube: fields.text()!, ownId: fields.text()!, body: fields.bytes() }))
+      jobs: fields.list(() => ({
+        priority: fields.float64(),
+        delayMs: fields.float64(),
+        ttrMs: fields.float64(),
+        tube: fields.text()!,
+        ownId: fields.text()!,
+        body: fields.bytes()
+      }))
     }
   }
 }
@@ -54,7 +61,13 @@ const jobsPut: MessageCodec<JobsPut> = {
   },
   read: (memory, offset) => {
     const fields = new Fields(memory, offset)
-    return { kind: 'jobs-put', correlation: fields.uint32(), errorCode: fields.int32(), ids: fields.list(() => fields.float64()), known: fields.list(() => fields.int32()) }
+    return {
+      kind: 'jobs-put',
+      correlation: fields.uint32(),
+      errorCode: fields.int32(),
+      ids: fields.list(() => fields.float64()),
+      known: fields.list(() => fields.int32())
+    }
   }
 }
 
@@ -179,8 +192,21 @@ const jobDone: MessageCodec<JobDone> = {
   },
   read: ({ view }, offset) => {
     const done = view.getUint32(offset + 8, true)
-    return { kind: 'job-done', correlation: view.getUint32(offset, true), errorCode: view.getInt32(offset + 4, true), isDone: done > 0, isRepeated: done === 2 }
+    return {
+      kind: 'job-done',
+      correlation: view.getUint32(offset, true),
+      errorCode: view.getInt32(offset + 4, true),
+      isDone: done > 0,
+      isRepeated: done === 2
+    }
   }
 }
 
-export const jobCodecs = [putJobs, jobsPut, claimJobs, jobsClaimed, finishJob, jobDone] as unknown as readonly MessageCodec[]
+export const jobCodecs = [
+  putJobs,
+  jobsPut,
+  claimJobs,
+  jobsClaimed,
+  finishJob,
+  jobDone
+] as unknown as readonly MessageCodec[]

@@ -2,7 +2,11 @@
 import type { PendingReplica } from '../pending/ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
-interface Waiting { readonly round: number, readonly end: number, readonly answer: () => void }
+interface Waiting {
+  readonly round: number
+  readonly end: number
+  readonly answer: () => void
+}
 
 export class Confirmed {
   readonly #replica: PendingReplica
@@ -12,7 +16,9 @@ export class Confirmed {
     this.#replica = replica
   }
 
-  get count (): number { return this.#waiting.length }
+  get count (): number {
+    return this.#waiting.length
+  }
 
   add (out: Outbox, answer: () => void): void {
     this.#waiting.push({ round: this.#replica.readIndex(out), end: this.#replica.highWatermark, answer })
@@ -22,7 +28,10 @@ export class Confirmed {
 
   /** @param end  exclusive: the store has taken this in */
   advance (end: number): void {
-    while (this.#waiting.length > 0 && this.#waiting[0]!.round <= this.#replica.confirmedRound && this.#waiting[0]!.end <= end) this.#waiting.shift()!.answer()
+    while (
+      this.#waiting.length > 0 && this.#waiting[0]!.round <= this.#replica.confirmedRound &&
+      this.#waiting[0]!.end <= end
+    ) this.#waiting.shift()!.answer()
   }
 
   stop (): void {

@@ -1,14 +1,44 @@
 /** What other brokers may ask the leader of `__jobs`, and what it answers, field by field: none of it is believed before it was looked at. */
 import {
-  type Guard, integerOf, isAmount, isBoolean, isBytes, listOf, objectOf, oneOf, optional
+  type Guard,
+  integerOf,
+  isAmount,
+  isBoolean,
+  isBytes,
+  listOf,
+  objectOf,
+  oneOf,
+  optional
 } from '../../base/encoding/guards.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { foreignKind as kind } from '../../replica/foreign-kind.ts'
 import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
 import { ownIdBytesMax, ttrMsMax } from './messages.ts'
 import type {
-  AbandonJobs, ClaimedJob, ClaimJob, ClaimJobs, EndClaim, ExtendJob, FindJob, FinishJob, JobDone, JobFound, JobMessage, JobsClaimed, JobsKicked, JobsPut, JobState, KickJobs,
-  ListTubes, NewJob, PauseTube, PutJobs, SeenJob, TubeCounts, TubesListed, UseTubes
+  AbandonJobs,
+  ClaimedJob,
+  ClaimJob,
+  ClaimJobs,
+  EndClaim,
+  ExtendJob,
+  FindJob,
+  FinishJob,
+  JobDone,
+  JobFound,
+  JobMessage,
+  JobsClaimed,
+  JobsKicked,
+  JobsPut,
+  JobState,
+  KickJobs,
+  ListTubes,
+  NewJob,
+  PauseTube,
+  PutJobs,
+  SeenJob,
+  TubeCounts,
+  TubesListed,
+  UseTubes
 } from './messages.ts'
 
 type Answer = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed
@@ -21,20 +51,44 @@ const mayFlag = optional(isBoolean)
 const isId = integerOf(1)
 const isUint32 = integerOf(0, 2 ** 32 - 1)
 /** In bytes of UTF-8 it may have 200, which the leader's log has room for. */
-const isTube: Guard<string> = (value): value is string => typeof value === 'string' && value.length > 0 && Buffer.byteLength(value) <= 200
+const isTube: Guard<string> = (value): value is string =>
+  typeof value === 'string' && value.length > 0 && Buffer.byteLength(value) <= 200
 const isTubeOrNone: Guard<string> = (value): value is string => value === '' || isTube(value)
 const isState = oneOf<JobState>('ready', 'delayed', 'reserved', 'buried')
 const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 
-const isOwnId: Guard<string> = (value): value is string => typeof value === 'string' && Buffer.byteLength(value) <= ownIdBytesMax
+const isOwnId: Guard<string> = (value): value is string =>
+  typeof value === 'string' && Buffer.byteLength(value) <= ownIdBytesMax
 
-const newJob: Guard<NewJob> = objectOf<NewJob>({ tube: isTube, priority: isUint32, delayMs: isAmount, ttrMs: integerOf(1, ttrMsMax), ownId: isOwnId, body: isBytes })
+const newJob: Guard<NewJob> = objectOf<NewJob>({
+  tube: isTube,
+  priority: isUint32,
+  delayMs: isAmount,
+  ttrMs: integerOf(1, ttrMsMax),
+  ownId: isOwnId,
+  body: isBytes
+})
 const described = {
-  id: isId, tube: isTube, priority: isUint32, ttrMs: isCount, attempts: isCount, crashes: mayCount, body: isBytes
+  id: isId,
+  tube: isTube,
+  priority: isUint32,
+  ttrMs: isCount,
+  attempts: isCount,
+  crashes: mayCount,
+  body: isBytes
 }
 const claimedJob = objectOf<ClaimedJob>(described)
 const seenJob = objectOf<SeenJob>({
-  ...described, state: isState, createdMs: isAmount, delayMs: isAmount, remainingMs: isAmount, reserves: isCount, timeouts: isCount, releases: isCount, buries: isCount, kicks: isCount
+  ...described,
+  state: isState,
+  createdMs: isAmount,
+  delayMs: isAmount,
+  remainingMs: isAmount,
+  reserves: isCount,
+  timeouts: isCount,
+  releases: isCount,
+  buries: isCount,
+  kicks: isCount
 })
 const tubeCounts = objectOf<TubeCounts>({
   name: isTube,
@@ -59,7 +113,10 @@ const tubeUse: Guard<readonly [string, number, number]> = (value): value is read
 
 const kinds: Readonly<Record<JobMessage['kind'] | Answer['kind'], ForeignKind>> = {
   'put-jobs': kind<PutJobs>({ jobs: listOf(newJob, listMax) }, 'jobs-put'),
-  'claim-jobs': kind<ClaimJobs>({ tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount }, 'jobs-claimed'),
+  'claim-jobs': kind<ClaimJobs>(
+    { tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount },
+    'jobs-claimed'
+  ),
   'claim-job': kind<ClaimJob>({ id: isCount, token: isId }, 'jobs-claimed'),
   'finish-job': kind<FinishJob>({
     id: isCount,
@@ -71,7 +128,10 @@ const kinds: Readonly<Record<JobMessage['kind'] | Answer['kind'], ForeignKind>> 
   }, 'job-done'),
   'extend-job': kind<ExtendJob>({ id: isCount, token: isCount }, 'job-done'),
   'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount }, 'jobs-kicked'),
-  'find-job': kind<FindJob>({ id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean }, 'job-found'),
+  'find-job': kind<FindJob>(
+    { id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean },
+    'job-found'
+  ),
   'pause-tube': kind<PauseTube>({ tube: isTube, pauseMs: isAmount }, 'job-done'),
   'list-tubes': kind<ListTubes>({ tube: isTubeOrNone, limit: isCount }, 'tubes-listed'),
   'end-claim': kind<EndClaim>({ token: isId, isAbandoned: mayFlag }),

@@ -13,13 +13,18 @@ const pieceBytes = 256 * 1024
 
 /** Told in the order of the rows: with their heads, see pending/body.ts; undefined: it cannot be read now. */
 type Read = (bodies: ReadonlyArray<Uint8Array | undefined>) => void
-interface Reading extends RowBodies { readonly done: Read }
+interface Reading extends RowBodies {
+  readonly done: Read
+}
 
 /** Returns what a job was put with. */
 export const jobBytes = (body: Uint8Array | undefined): Uint8Array | undefined => body?.subarray(bodyHeadBytes)
 
 /** Never leaves its actor, so it may hold functions. */
-export interface JobBodiesRead extends Message { readonly kind: 'job-bodies-read', readonly reading: Reading }
+export interface JobBodiesRead extends Message {
+  readonly kind: 'job-bodies-read'
+  readonly reading: Reading
+}
 
 export class JobBodies {
   readonly #replica: PendingReplica
@@ -38,7 +43,9 @@ export class JobBodies {
   }
 
   /** Undefined: it has to be read. */
-  kept (id: number): Uint8Array | undefined { return this.#newest.get(id) }
+  kept (id: number): Uint8Array | undefined {
+    return this.#newest.get(id)
+  }
 
   forget (id: number): void {
     this.#newest.remove(id)

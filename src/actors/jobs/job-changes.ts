@@ -99,7 +99,9 @@ export class JobChanges {
     })
   }
 
-  get #countsCrashes (): boolean { return this.#options.featureLevel() >= jobCrashesLevel }
+  get #countsCrashes (): boolean {
+    return this.#options.featureLevel() >= jobCrashesLevel
+  }
 
   /** @returns how many attempts the job gets back */
   #postpone (row: number, change: Change): number {

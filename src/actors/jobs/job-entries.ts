@@ -27,7 +27,9 @@ export class JobEntries {
   }
 
   /** Changes wait for the end of the turn. */
-  get isDue (): boolean { return this.#changes.count + this.#ends.count > 0 }
+  get isDue (): boolean {
+    return this.#changes.count + this.#ends.count > 0
+  }
 
   /** Whether a new job of this size has to go into the next batch. */
   isFull (bodyBytes: number): boolean {
@@ -66,7 +68,10 @@ export class JobEntries {
 
   /** Appends the new jobs. @returns exclusive: they are committed once the store is there */
   flushPuts (highestJob: number, timestampMs: number, out: Outbox): Offset {
-    return this.#replica.append(this.#puts.frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highestJob), out)
+    return this.#replica.append(
+      this.#puts.frame(0, { type: ControlType.put, offsets: 1, timestampMs }, highestJob),
+      out
+    )
   }
 
   flush (timestampMs: number, out: Outbox): void {

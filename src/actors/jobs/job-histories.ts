@@ -9,8 +9,14 @@ export interface JobHistory {
   kicks: number
 }
 
-export const noHistory: Readonly<JobHistory> =
-  { delayMs: 0, earlierAttempts: 0, timeouts: 0, releases: 0, buries: 0, kicks: 0 }
+export const noHistory: Readonly<JobHistory> = {
+  delayMs: 0,
+  earlierAttempts: 0,
+  timeouts: 0,
+  releases: 0,
+  buries: 0,
+  kicks: 0
+}
 
 export class JobHistories {
   readonly #countMax: number
@@ -23,7 +29,9 @@ export class JobHistories {
     this.#countMax = countMax
   }
 
-  find (id: number): Readonly<JobHistory> | undefined { return this.#newer.get(id) ?? this.#older.get(id) }
+  find (id: number): Readonly<JobHistory> | undefined {
+    return this.#newer.get(id) ?? this.#older.get(id)
+  }
 
   /** Returns the history of a job, for the caller to change. */
   of (id: number): JobHistory {

@@ -30,8 +30,20 @@ import { JobHistories } from './job-histories.ts'
 import { type JobLimits, jobLimitsOf } from './job-limits.ts'
 import { JobViews } from './job-views.ts'
 import {
-  isRepeatable, refuse, type AbandonJobs, type ClaimJob, type ExtendJob, type FindJob, type FinishJob, type JobDone,
-  type JobMessage, type JobRequest, type JobsKicked, type JobsPut, type KickJobs, type ListTubes
+  isRepeatable,
+  refuse,
+  type AbandonJobs,
+  type ClaimJob,
+  type ExtendJob,
+  type FindJob,
+  type FinishJob,
+  type JobDone,
+  type JobMessage,
+  type JobRequest,
+  type JobsKicked,
+  type JobsPut,
+  type KickJobs,
+  type ListTubes
 } from './messages.ts'
 import { NewJobs, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
@@ -53,10 +65,20 @@ const retryMs = 1
 const busyMs = 100
 const openMax = 100_000
 
-export interface JobsTime extends Message { readonly kind: 'jobs-time' }
-export interface JobsBegin extends Message { readonly kind: 'jobs-begin' }
+export interface JobsTime extends Message {
+  readonly kind: 'jobs-time'
+}
+export interface JobsBegin extends Message {
+  readonly kind: 'jobs-begin'
+}
 export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain
-const events: ReadonlySet<string> = new Set<JobEvent['kind']>(['jobs-time', 'jobs-begin', 'job-bodies-read', 'claim-over', 'job-again'])
+const events: ReadonlySet<string> = new Set<JobEvent['kind']>([
+  'jobs-time',
+  'jobs-begin',
+  'job-bodies-read',
+  'claim-over',
+  'job-again'
+])
 export const isJobEvent = (message: Message): message is JobEvent => events.has(message.kind)
 
 export interface JobSettings {
@@ -73,7 +95,11 @@ export interface JobQueueOptions extends JobSettings {
   readonly limits: () => { readonly pendingRowsMax: number }
 }
 
-interface Kick { readonly request: KickJobs, count: number, readonly from: 'buried' | 'delayed' }
+interface Kick {
+  readonly request: KickJobs
+  count: number
+  readonly from: 'buried' | 'delayed'
+}
 
 export class JobQueue {
   readonly #replica: PendingReplica
@@ -126,7 +152,13 @@ export class JobQueue {
     this.#views = new JobViews(parts)
     this.#changes = new JobChanges({ ...parts, featureLevel })
     const { state, limits } = options
-    this.#newJobs = new NewJobs({ ...parts, state, limits, answer: (put, out) => this.#answerPut(put, out), refuse: (request, errorCode, out) => this.#refuse(request, errorCode, out) })
+    this.#newJobs = new NewJobs({
+      ...parts,
+      state,
+      limits,
+      answer: (put, out) => this.#answerPut(put, out),
+      refuse: (request, errorCode, out) => this.#refuse(request, errorCode, out)
+    })
     this.#pauses = new Pauses({
       ...parts,
       newJobs: this.#newJobs,
@@ -136,12 +168,18 @@ export class JobQueue {
   }
 
   /** Of all tubes. */
-  get counts (): JobCounts | undefined { return this.#isReady ? this.#tubes.counts : undefined }
+  get counts (): JobCounts | undefined {
+    return this.#isReady ? this.#tubes.counts : undefined
+  }
 
   /** Nobody waits for an answer that does not wait for a job. */
-  get isIdle (): boolean { return this.#open.size === 0 }
+  get isIdle (): boolean {
+    return this.#open.size === 0
+  }
   /** A put or a kick is in flight, whose outcome would be unknown after a change of leader. */
-  get hasUnrepeatable (): boolean { return !this.#open.all.every(isRepeatable) }
+  get hasUnrepeatable (): boolean {
+    return !this.#open.all.every(isRepeatable)
+  }
 
   /** Call it before the store applies entries, too: a TTR starts when its reservation is committed. */
   setTime (now: number, dateMs: number): void {
@@ -175,7 +213,9 @@ export class JobQueue {
     this.#begun = 0
     this.#claims.stop(out)
     // Whether a job was put nobody knows: it must not be put again as if it was not.
-    for (const request of this.#open.takeAll()) refuse(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
+    for (const request of this.#open.takeAll()) {
+      refuse(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
+    }
     this.#pauses.stop()
     this.#newJobs.stop()
     this.#entries.clear()
@@ -187,7 +227,9 @@ export class JobQueue {
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timer = undefined
     this.#timeAt = Infinity
-    for (let next = this.#reservations.next; next !== undefined; next = this.#reservations.next) this.#reservations.end(next.row)
+    for (let next = this.#reservations.next; next !== undefined; next = this.#reservations.next) {
+      this.#reservations.end(next.row)
+    }
   }
 
   // ---- requests
@@ -210,14 +252,22 @@ export class JobQueue {
     if (this.#open.size >= openMax) return refuse(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     this.#open.add(message)
     switch (message.kind) {
-      case 'put-jobs': return this.#newJobs.put(message, hasRoom, dateMs, out)
-      case 'claim-job': return this.#claimOne(message, out)
-      case 'finish-job': return this.#finish(message, out)
-      case 'extend-job': return this.#extend(message, out)
-      case 'abandon-jobs': return this.#abandon(message, out)
-      case 'kick-jobs': return this.#beginKick(message, out)
-      case 'pause-tube': return this.#pauses.ask(message, out)
-      default: this.#read(message, out)
+      case 'put-jobs':
+        return this.#newJobs.put(message, hasRoom, dateMs, out)
+      case 'claim-job':
+        return this.#claimOne(message, out)
+      case 'finish-job':
+        return this.#finish(message, out)
+      case 'extend-job':
+        return this.#extend(message, out)
+      case 'abandon-jobs':
+        return this.#abandon(message, out)
+      case 'kick-jobs':
+        return this.#beginKick(message, out)
+      case 'pause-tube':
+        return this.#pauses.ask(message, out)
+      default:
+        this.#read(message, out)
     }
   }
 
@@ -227,8 +277,13 @@ export class JobQueue {
   }
 
   #answerPut ({ request, ids, known }: Put, out: Outbox): void {
-    if (request.kind === 'put-jobs') this.#answer(request, { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known } as JobsPut, out)
-    else this.#pauses.stored(request, out)
+    if (request.kind === 'put-jobs') {
+      this.#answer(
+        request,
+        { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known } as JobsPut,
+        out
+      )
+    } else this.#pauses.stored(request, out)
   }
 
   #read (request: FindJob | ListTubes, out: Outbox): void {
@@ -244,7 +299,18 @@ export class JobQueue {
 
   /** @param isRepeated  it was done before, by the same token */
   #done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
-    const say = (): void => this.#answer(request, { kind: 'job-done', correlation: request.correlation, errorCode: ErrorCode.NONE, isDone, isRepeated } as JobDone, out)
+    const say = (): void =>
+      this.#answer(
+        request,
+        {
+          kind: 'job-done',
+          correlation: request.correlation,
+          errorCode: ErrorCode.NONE,
+          isDone,
+          isRepeated
+        } as JobDone,
+        out
+      )
     // That nothing could be done may be so here alone.
     if (isDone) say()
     else this.#confirmed.add(out, say)
@@ -265,14 +331,22 @@ export class JobQueue {
     const { rows, outcomes } = this.#store
     const row = rows.find(id)
     // Who is not told that it is done asks again.
-    if (row === -1) return this.#repeated(request, to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token, out)
+    if (row === -1) {
+      return this.#repeated(
+        request,
+        to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token,
+        out
+      )
+    }
     if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#finish(request, out))
     const jobs = rows.jobs!
     const state = rows.state(row)
     const isHeld = state === RowState.reserved
     if (!isHeld && token !== 0) return this.#repeated(request, to !== 'deleted' && jobs.token(row) === token, out)
     const isKick = !isHeld && to === 'ready'
-    if ((isHeld && jobs.token(row) !== token) || state === RowState.pause || (isKick && !this.#tubes.isKickable(row))) return this.#done(request, false, out)
+    if ((isHeld && jobs.token(row) !== token) || state === RowState.pause || (isKick && !this.#tubes.isKickable(row))) {
+      return this.#done(request, false, out)
+    }
     if (!this.#replica.canAppend) return this.#fail(request, out)
     const committed = (): void => this.#done(request, true, out)
     if (to === 'deleted') this.#changes.delete(row, token, committed)
@@ -334,7 +408,22 @@ export class JobQueue {
     }
     if (open > 0) out.turnEnd()
     else if (busy !== -1) this.#busy.wait(busy, () => this.#kick(kick, out))
-    else this.#confirmed.add(out, () => this.#answer(request, { kind: 'jobs-kicked', correlation: request.correlation, errorCode: ErrorCode.NONE, count: kick.count } as JobsKicked, out))
+    else {
+      this.#confirmed.add(
+        out,
+        () =>
+          this.#answer(
+            request,
+            {
+              kind: 'jobs-kicked',
+              correlation: request.correlation,
+              errorCode: ErrorCode.NONE,
+              count: kick.count
+            } as JobsKicked,
+            out
+          )
+      )
+    }
   }
 
   /** The worker is gone. The response waits for the commit, so the request is repeated if the leader changes before. */
@@ -350,7 +439,11 @@ export class JobQueue {
     const inFlight = held.filter(({ row }) => this.#busy.has(row))
     let open = inFlight.length
     if (open === 0) this.#fail(request, out)
-    for (const { row } of inFlight) this.#busy.wait(row, () => { if (--open === 0) this.#abandon(request, out) })
+    for (const { row } of inFlight) {
+      this.#busy.wait(row, () => {
+        if (--open === 0) this.#abandon(request, out)
+      })
+    }
   }
 
   /** Nothing can be written at this moment: here it can in a moment, or another one leads. */
@@ -366,7 +459,9 @@ export class JobQueue {
   /** Somebody else works on the job: until that is over nobody picks it. */
   #setAside (row: number): void {
     this.#tubes.pick(row)
-    this.#busy.wait(row, (outcome, out) => { if (outcome === undefined) this.#place(row, out) })
+    this.#busy.wait(row, (outcome, out) => {
+      if (outcome === undefined) this.#place(row, out)
+    })
   }
 
   // ---- what the store takes in
@@ -414,8 +509,9 @@ export class JobQueue {
   #place (row: number, out: Outbox): Tube<Claim> {
     const { rows } = this.#store
     const state = rows.state(row)
-    if (state === RowState.reserved) this.#reservations.set(row, rows.id(row), rows.jobs!.token(row), this.#deadlineOf(row))
-    else this.#reservations.end(row)
+    if (state === RowState.reserved) {
+      this.#reservations.set(row, rows.id(row), rows.jobs!.token(row), this.#deadlineOf(row))
+    } else this.#reservations.end(row)
     const tube = this.#tubes.put(row, this.#dateMs)
     if (state === RowState.job) this.#claims.look(tube, out)
     else if (state === RowState.pause) this.#pauses.seen(rows.id(row))
@@ -453,10 +549,20 @@ export class JobQueue {
 
   received (message: JobEvent, out: Outbox): void {
     switch (message.kind) {
-      case 'jobs-begin': if (!this.#isReady && this.#begun > 0) this.#goOnBeginning(out); break
-      case 'job-bodies-read': this.#bodies.received(message); break
-      case 'claim-over': this.#claims.end(message.token, out); break
-      case 'job-again': if (this.#isReady && this.#store.rows.find(message.id) === message.row && !this.#busy.has(message.row)) this.#place(message.row, out); break
+      case 'jobs-begin':
+        if (!this.#isReady && this.#begun > 0) this.#goOnBeginning(out)
+        break
+      case 'job-bodies-read':
+        this.#bodies.received(message)
+        break
+      case 'claim-over':
+        this.#claims.end(message.token, out)
+        break
+      case 'job-again':
+        if (this.#isReady && this.#store.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
+          this.#place(message.row, out)
+        }
+        break
       case 'jobs-time':
         this.#timeAt = Infinity
         this.#timer = undefined
@@ -473,7 +579,11 @@ export class JobQueue {
       this.#pauses.endIfDue(tube)
     }
     let left = overduePerTurn
-    for (let next = this.#reservations.next; next !== undefined && next.rank <= this.#now && left-- > 0; next = this.#reservations.next) {
+    for (
+      let next = this.#reservations.next;
+      next !== undefined && next.rank <= this.#now && left-- > 0;
+      next = this.#reservations.next
+    ) {
       // A job that is being finished or carried, or whose claim has no response yet, is looked at again soon.
       this.#reservations.extend(next, this.#now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)

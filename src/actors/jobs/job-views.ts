@@ -42,7 +42,9 @@ export class JobViews {
   }
 
   /** Bodies are being read by the numbers of their rows. */
-  get isReading (): boolean { return this.#readings > 0 }
+  get isReading (): boolean {
+    return this.#readings > 0
+  }
 
   /** The tubes are others now: edges say again which they use. */
   begin (): void {
@@ -80,10 +82,20 @@ export class JobViews {
     if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
     this.#expire(now)
     const { tube: name, limit, correlation } = request
-    const found = name === '' ? [...this.#options.tubes().all] : [this.#options.tubes().find(name)].filter(tube => tube !== undefined)
+    const found = name === ''
+      ? [...this.#options.tubes().all]
+      : [this.#options.tubes().find(name)].filter(tube => tube !== undefined)
     const shown = firstByName(found, limit)
     const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
-    done({ kind: 'tubes-listed', correlation, errorCode: ErrorCode.NONE, tubes: shown.map(tube => this.#countsOf(tube, ages, dateMs)), omitted: found.length - shown.length } as TubesListed)
+    done(
+      {
+        kind: 'tubes-listed',
+        correlation,
+        errorCode: ErrorCode.NONE,
+        tubes: shown.map(tube => this.#countsOf(tube, ages, dateMs)),
+        omitted: found.length - shown.length
+      } as TubesListed
+    )
   }
 
   #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
@@ -91,8 +103,14 @@ export class JobViews {
     const { store, bodies, histories } = this.#options
     const { rows } = store()
     const row = rows.find(id)
-    const found = id === 0 ? this.#first(tube, state, limit) : row === -1 || rows.state(row) === RowState.pause ? [] : [row]
-    if (found.length === 0) return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [] } as JobFound)
+    const found = id === 0
+      ? this.#first(tube, state, limit)
+      : row === -1 || rows.state(row) === RowState.pause
+      ? []
+      : [row]
+    if (found.length === 0) {
+      return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [] } as JobFound)
+    }
     const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
     const segments = found.map(row => rows.place(row).segment)
     this.#readings++
@@ -110,7 +128,14 @@ export class JobViews {
         const delayMs = histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
         return { ...job, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
       })
-      done({ kind: 'job-found', correlation, errorCode: isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR, jobs: seen } as JobFound)
+      done(
+        {
+          kind: 'job-found',
+          correlation,
+          errorCode: isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
+          jobs: seen
+        } as JobFound
+      )
     })
   }
 
@@ -130,7 +155,7 @@ export class JobViews {
     return found
   }
 
-  * #reservedIn (tube: string): Generator<number> {
+  *#reservedIn (tube: string): Generator<number> {
     const jobs = this.#options.store().rows.jobs!
     let left = reservationsMax
     for (const { row } of this.#options.reservations.inOrder()) {
@@ -144,7 +169,11 @@ export class JobViews {
     const { rows } = store()
     const job = describe(row, store())
     const state = stateOf(rows.state(row), rows.due(row) > dateMs)
-    const leftMs = state === 'delayed' ? rows.due(row) - dateMs : state === 'reserved' ? (reservations.of(row)?.rank ?? now) - now : 0
+    const leftMs = state === 'delayed'
+      ? rows.due(row) - dateMs
+      : state === 'reserved'
+      ? (reservations.of(row)?.rank ?? now) - now
+      : 0
     const { earlierAttempts, ...history } = histories.find(job.id) ?? noHistory
     return { ...job, reserves: job.attempts + earlierAttempts, state, remainingMs: Math.max(0, leftMs), ...history }
   }

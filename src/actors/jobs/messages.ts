@@ -29,7 +29,10 @@ export interface NewJob {
 }
 
 /** Answered with {@link JobsPut}: all are stored, or with an error none. */
-export interface PutJobs extends Request { readonly kind: 'put-jobs', readonly jobs: readonly NewJob[] }
+export interface PutJobs extends Request {
+  readonly kind: 'put-jobs'
+  readonly jobs: readonly NewJob[]
+}
 export interface JobsPut extends Reply {
   readonly kind: 'jobs-put'
   readonly errorCode: number
@@ -48,8 +51,16 @@ export interface ClaimJobs extends Request {
   readonly waitMs: number
 }
 /** Reserves this job, in whatever state it is but reserved. Answered with {@link JobsClaimed}: the job, or nothing. */
-export interface ClaimJob extends Request { readonly kind: 'claim-job', readonly id: number, readonly token: number }
-export interface JobsClaimed extends Reply { readonly kind: 'jobs-claimed', readonly errorCode: number, readonly jobs: readonly ClaimedJob[] }
+export interface ClaimJob extends Request {
+  readonly kind: 'claim-job'
+  readonly id: number
+  readonly token: number
+}
+export interface JobsClaimed extends Reply {
+  readonly kind: 'jobs-claimed'
+  readonly errorCode: number
+  readonly jobs: readonly ClaimedJob[]
+}
 export interface ClaimedJob {
   readonly id: number
   readonly tube: string
@@ -91,7 +102,11 @@ export interface FinishJob extends Request {
   readonly postpone?: boolean
 }
 /** Gives a reservation its whole time again. Answered with {@link JobDone}. */
-export interface ExtendJob extends Request { readonly kind: 'extend-job', readonly id: number, readonly token: number }
+export interface ExtendJob extends Request {
+  readonly kind: 'extend-job'
+  readonly id: number
+  readonly token: number
+}
 export interface JobDone extends Reply {
   readonly kind: 'job-done'
   readonly errorCode: number
@@ -110,8 +125,16 @@ export interface AbandonJobs extends Request {
 }
 
 /** Makes buried jobs of the tube ready, the first ones first; delayed ones if none is buried. Answered with {@link JobsKicked}. */
-export interface KickJobs extends Request { readonly kind: 'kick-jobs', readonly tube: string, readonly limit: number }
-export interface JobsKicked extends Reply { readonly kind: 'jobs-kicked', readonly errorCode: number, readonly count: number }
+export interface KickJobs extends Request {
+  readonly kind: 'kick-jobs'
+  readonly tube: string
+  readonly limit: number
+}
+export interface JobsKicked extends Reply {
+  readonly kind: 'jobs-kicked'
+  readonly errorCode: number
+  readonly count: number
+}
 
 /** Looks at a job by its id, or at those that leave a state of a tube first. Answered with {@link JobFound}. */
 export interface FindJob extends Request {
@@ -125,7 +148,11 @@ export interface FindJob extends Request {
   /** Whether the bodies are wanted. */
   readonly withBody: boolean
 }
-export interface JobFound extends Reply { readonly kind: 'job-found', readonly errorCode: number, readonly jobs: readonly SeenJob[] }
+export interface JobFound extends Reply {
+  readonly kind: 'job-found'
+  readonly errorCode: number
+  readonly jobs: readonly SeenJob[]
+}
 export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly state: JobState
   readonly createdMs: number
@@ -145,10 +172,18 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
 }
 
 /** No further job of the tube is given out for this long. Answered with {@link JobDone}: false where there is no such tube. */
-export interface PauseTube extends Request { readonly kind: 'pause-tube', readonly tube: string, readonly pauseMs: number }
+export interface PauseTube extends Request {
+  readonly kind: 'pause-tube'
+  readonly tube: string
+  readonly pauseMs: number
+}
 
 /** Answered with {@link TubesListed}: one tube, or with '' all that there are, but no more than `limit`. */
-export interface ListTubes extends Request { readonly kind: 'list-tubes', readonly tube: string, readonly limit: number }
+export interface ListTubes extends Request {
+  readonly kind: 'list-tubes'
+  readonly tube: string
+  readonly limit: number
+}
 export interface TubesListed extends Reply {
   readonly kind: 'tubes-listed'
   readonly errorCode: number
@@ -193,7 +228,17 @@ export interface UseTubes extends Message {
   readonly tubes: ReadonlyArray<readonly [name: string, using: number, watching: number]>
 }
 
-export type JobRequest = PutJobs | ClaimJobs | ClaimJob | FinishJob | ExtendJob | AbandonJobs | KickJobs | FindJob | PauseTube | ListTubes
+export type JobRequest =
+  PutJobs |
+  ClaimJobs |
+  ClaimJob |
+  FinishJob |
+  ExtendJob |
+  AbandonJobs |
+  KickJobs |
+  FindJob |
+  PauseTube |
+  ListTubes
 export type JobMessage = JobRequest | EndClaim | UseTubes
 
 /** Whether it comes to the same if it is asked twice. Jobs would be put again, and after the buried ones the delayed ones would be kicked. */
@@ -219,6 +264,17 @@ export function refuse ({ kind, replyTo, correlation }: JobRequest, errorCode: n
 }
 
 const kinds: ReadonlySet<string> = new Set<JobMessage['kind']>([
-  'put-jobs', 'claim-jobs', 'claim-job', 'finish-job', 'extend-job', 'kick-jobs', 'find-job', 'pause-tube', 'list-tubes', 'end-claim', 'abandon-jobs', 'use-tubes'
+  'put-jobs',
+  'claim-jobs',
+  'claim-job',
+  'finish-job',
+  'extend-job',
+  'kick-jobs',
+  'find-job',
+  'pause-tube',
+  'list-tubes',
+  'end-claim',
+  'abandon-jobs',
+  'use-tubes'
 ])
 export const isJobMessage = (message: Message): message is JobMessage => kinds.has(message.kind)

@@ -77,7 +77,9 @@ export class NewJobs {
   }
 
   /** New jobs wait for the end of the turn. */
-  get isDue (): boolean { return this.#ofTurn.length > 0 }
+  get isDue (): boolean {
+    return this.#ofTurn.length > 0
+  }
 
   /**
    * @param hasRoom  the disk has room for new jobs
@@ -91,9 +93,14 @@ export class NewJobs {
     const newTubes = this.#newTubesOf(jobs)
     const problem = !hasRoom
       ? ErrorCode.KAFKA_STORAGE_ERROR
-      : !replica.canAppend ? ErrorCode.NOT_LEADER_OR_FOLLOWER : this.#limitError(jobs, newTubes)
+      : !replica.canAppend
+      ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+      : this.#limitError(jobs, newTubes)
     // Jobs that are there need no room.
-    if (problem !== ErrorCode.NONE && !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findOwn(tube, ownId) !== -1)) return refuse(request, problem, out)
+    if (
+      problem !== ErrorCode.NONE &&
+      !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findOwn(tube, ownId) !== -1)
+    ) return refuse(request, problem, out)
     const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
     const waiting = this.#waitingFor(jobs)
     if (waiting !== undefined) {
@@ -115,15 +122,29 @@ export class NewJobs {
         const key = ownKey(tube, ownId)
         const found = row === -1 ? own?.get(key) : rows.id(row)
         if (found !== undefined) {
-          (known ??= []).push(index)
+          ;(known ??= []).push(index)
           ids.push(found)
           continue
         }
-        (own ??= new Map()).set(key, state.highestJob + 1)
+        ;(own ??= new Map()).set(key, state.highestJob + 1)
         this.#waiting.set(key, [])
       }
       const id = ++state.highestJob
-      entries.put(id, { due: delayMs > 0 ? dateMs + delayMs : atOnce, state: RowState.job, priority, attempts: 0, token: 0, ownId, ttrMs, tube }, body, dateMs)
+      entries.put(
+        id,
+        {
+          due: delayMs > 0 ? dateMs + delayMs : atOnce,
+          state: RowState.job,
+          priority,
+          attempts: 0,
+          token: 0,
+          ownId,
+          ttrMs,
+          tube
+        },
+        body,
+        dateMs
+      )
       bodies.keep(id, body)
       ids.push(id)
     }
@@ -167,7 +188,12 @@ export class NewJobs {
   /** Puts the row of a tube's pause. */
   putPause (id: number, request: PauseTube, dateMs: number): void {
     const { tube, pauseMs } = request
-    this.#options.entries.put(id, { due: dateMs + pauseMs, state: RowState.pause, priority: 0, attempts: 0, token: 0, ownId: '', ttrMs: 0, tube }, noBody, dateMs)
+    this.#options.entries.put(
+      id,
+      { due: dateMs + pauseMs, state: RowState.pause, priority: 0, attempts: 0, token: 0, ownId: '', ttrMs: 0, tube },
+      noBody,
+      dateMs
+    )
     const counts = { newJobs: 0, newTubes: 0, bytes: 0 }
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }
@@ -180,7 +206,11 @@ export class NewJobs {
       const { tube, ownId } = jobs[i]!
       if (ownId === '') continue
       const waiting = this.#waiting.get(ownKey(tube, ownId))
-      if (waiting !== undefined) return again => { waiting.push(again) }
+      if (waiting !== undefined) {
+        return again => {
+          waiting.push(again)
+        }
+      }
       const row = store().rows.jobs!.findOwn(tube, ownId)
       if (busy.has(row)) return again => busy.wait(row, again)
     }

@@ -49,7 +49,9 @@ export class NewestBodies {
   /** The job is gone. Called once. */
   remove (id: number): void {
     const piece = this.#find(id)
-    if (piece !== undefined && --piece.count === 0 && piece !== this.#pieces.at(-1)) this.#forget(this.#pieces.indexOf(piece))
+    if (piece !== undefined && --piece.count === 0 && piece !== this.#pieces.at(-1)) {
+      this.#forget(this.#pieces.indexOf(piece))
+    }
   }
 
   clear (): void {

@@ -17,16 +17,26 @@ export class Reservations {
   /** By their deadlines, in monotonic milliseconds. */
   readonly #deadlines = new Heap<Reservation>()
 
-  get count (): number { return this.#byRow.size }
-  get next (): Reservation | undefined { return this.#deadlines.first }
+  get count (): number {
+    return this.#byRow.size
+  }
+  get next (): Reservation | undefined {
+    return this.#deadlines.first
+  }
 
   /** All of them, the next one to end first. */
-  inOrder (): Iterable<Reservation> { return this.#deadlines.inOrder() }
+  inOrder (): Iterable<Reservation> {
+    return this.#deadlines.inOrder()
+  }
 
-  of (row: number): Reservation | undefined { return this.#byRow.get(row) }
+  of (row: number): Reservation | undefined {
+    return this.#byRow.get(row)
+  }
 
   /** Those of one claim. */
-  with (token: number): readonly Reservation[] { return this.#byToken.get(token) ?? none }
+  with (token: number): readonly Reservation[] {
+    return this.#byToken.get(token) ?? none
+  }
 
   /** One that goes on keeps its deadline. */
   set (row: number, id: number, token: number, deadlineMs: number): void {

@@ -4,7 +4,9 @@
 export class Places {
   #of = new Uint32Array(0)
 
-  get (row: number): number { return this.#of[row]! }
+  get (row: number): number {
+    return this.#of[row]!
+  }
 
   set (row: number, place: number): void {
     this.#of[row] = place
@@ -40,20 +42,28 @@ export class RowHeap {
     this.#isBefore = isBefore
   }
 
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
   /** -1: there is none. */
-  get first (): number { return this.#count === 0 ? -1 : this.#rows[0]! }
+  get first (): number {
+    return this.#count === 0 ? -1 : this.#rows[0]!
+  }
 
   /** The first one, and others of which most come soon: `count` at most. Valid until the heap changes. */
-  some (count: number): Uint32Array { return this.#rows.subarray(0, Math.min(count, this.#count)) }
+  some (count: number): Uint32Array {
+    return this.#rows.subarray(0, Math.min(count, this.#count))
+  }
 
   /** All rows in order. They stay in the heap, which must not change meanwhile. */
-  * inOrder (): Generator<number> {
+  *inOrder (): Generator<number> {
     /** Places whose parents were taken; the next one is the last. */
     const next = this.#count === 0 ? [] : [0]
     for (let place = next.pop(); place !== undefined; place = next.pop()) {
       yield this.#rows[place]!
-      for (const child of [2 * place + 1, 2 * place + 2]) if (child < this.#count) next.splice(this.#placeIn(next, child), 0, child)
+      for (const child of [2 * place + 1, 2 * place + 2]) {
+        if (child < this.#count) next.splice(this.#placeIn(next, child), 0, child)
+      }
     }
   }
 

@@ -26,7 +26,8 @@ const Standing = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserve
 const picked = 8
 
 /** Also one that is picked. */
-const isReady = (standing: number): boolean => standing % picked === Standing.ready || standing % picked === Standing.urgent
+const isReady = (standing: number): boolean =>
+  standing % picked === Standing.ready || standing % picked === Standing.urgent
 
 /** `urgent` ones are ready, too. */
 export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'reserved', number>>
@@ -77,9 +78,13 @@ export class Tube<Waiter> implements HeapItem {
     this.#counts[standing]! += change
   }
 
-  get isEmpty (): boolean { return this.#counts.every(count => count === 0) }
+  get isEmpty (): boolean {
+    return this.#counts.every(count => count === 0)
+  }
 
-  get counts (): JobCounts { return countsOf(this.#counts) }
+  get counts (): JobCounts {
+    return countsOf(this.#counts)
+  }
 
   /** While jobs in this state are missing from their order, returns the row that was picked last; otherwise -1. */
   lastPicked (state: 'ready' | 'delayed' | 'buried'): number {
@@ -115,13 +120,23 @@ export class Tubes<Waiter> {
   }
 
   /** Of all tubes together. */
-  get counts (): JobCounts { return countsOf(this.#counts) }
-  get count (): number { return this.#byName.size }
-  get all (): MapIterator<Tube<Waiter>> { return this.#byName.values() }
+  get counts (): JobCounts {
+    return countsOf(this.#counts)
+  }
+  get count (): number {
+    return this.#byName.size
+  }
+  get all (): MapIterator<Tube<Waiter>> {
+    return this.#byName.values()
+  }
   /** Milliseconds since 1970; Infinity: nothing becomes due. */
-  get nextDue (): number { return this.#timed.first?.rank ?? Infinity }
+  get nextDue (): number {
+    return this.#timed.first?.rank ?? Infinity
+  }
 
-  find (name: string): Tube<Waiter> | undefined { return this.#byName.get(name) }
+  find (name: string): Tube<Waiter> | undefined {
+    return this.#byName.get(name)
+  }
 
   /** The tube of that name; it is made where there is none. */
   get (name: string): Tube<Waiter> {
@@ -144,12 +159,16 @@ export class Tubes<Waiter> {
   /** The ready job that goes first, of all these tubes; -1: there is none. Paused ones keep theirs. */
   best (tubes: ReadonlyArray<Tube<Waiter>>): number {
     let best = -1
-    for (const { pause, ready: { first } } of tubes) if (pause === -1 && first !== -1 && (best === -1 || this.#byPriority(first, best))) best = first
+    for (const { pause, ready: { first } } of tubes) {
+      if (pause === -1 && first !== -1 && (best === -1 || this.#byPriority(first, best))) best = first
+    }
     return best
   }
 
   /** The job was never put into its tube. */
-  isNew (row: number): boolean { return (this.#standings[row] ?? 0) === 0 }
+  isNew (row: number): boolean {
+    return (this.#standings[row] ?? 0) === 0
+  }
 
   /** Puts a job where its row says that it belongs. @returns its tube */
   put (row: number, dateMs: number): Tube<Waiter> {
@@ -225,7 +244,10 @@ export class Tubes<Waiter> {
   /** Something else of the tube may be the next that is due. */
   time (tube: Tube<Waiter>): void {
     const { first } = tube.delayed
-    const due = Math.min(first === -1 ? Infinity : this.#rows.due(first), tube.pause === -1 ? Infinity : this.#rows.due(tube.pause))
+    const due = Math.min(
+      first === -1 ? Infinity : this.#rows.due(first),
+      tube.pause === -1 ? Infinity : this.#rows.due(tube.pause)
+    )
     if (due === tube.rank) return
     if (tube.rank !== Infinity) this.#timed.remove(tube)
     tube.rank = due
@@ -268,10 +290,14 @@ export class Tubes<Waiter> {
   #heapOf ({ ready, delayed, buried }: Tube<Waiter>, standing: number): RowHeap | undefined {
     switch (standing) {
       case Standing.ready:
-      case Standing.urgent: return ready
-      case Standing.delayed: return delayed
-      case Standing.buried: return buried
-      default: return undefined
+      case Standing.urgent:
+        return ready
+      case Standing.delayed:
+        return delayed
+      case Standing.buried:
+        return buried
+      default:
+        return undefined
     }
   }
 

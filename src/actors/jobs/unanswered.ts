@@ -5,8 +5,12 @@ import type { Request } from '../../runtime/actor.ts'
 export class Unanswered<R extends Request> {
   readonly #requests = new NumberMap<R>()
 
-  get size (): number { return this.#requests.size }
-  get all (): R[] { return this.#requests.values() }
+  get size (): number {
+    return this.#requests.size
+  }
+  get all (): R[] {
+    return this.#requests.values()
+  }
 
   add (request: R): void {
     this.#requests.set(keyOf(request), request)

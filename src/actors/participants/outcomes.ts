@@ -24,9 +24,9 @@ export const hangingPace = { openMsMax: 16 * 60_000 } // less in simulations
 
 /** What the participant has open. */
 export interface OpenTransactions {
-  openEpoch (producerId: number): number | undefined
+  openEpoch(producerId: number): number | undefined
   /** A number that tells it from others of the same producer. */
-  openFrom (producerId: number): number | undefined
+  openFrom(producerId: number): number | undefined
 }
 
 interface Search {
@@ -39,7 +39,13 @@ interface Search {
 }
 
 /** @param outcome  undefined: nobody knows the transaction any more */
-export type OutcomeFound = (producerId: number, epoch: number, outcome: OutcomeKnown | undefined, out: Outbox, now: number) => void
+export type OutcomeFound = (
+  producerId: number,
+  epoch: number,
+  outcome: OutcomeKnown | undefined,
+  out: Outbox,
+  now: number
+) => void
 /** The search was in vain: the transaction has ended meanwhile, or some coordinators did not answer. */
 export type NothingFound = (producerId: number, hasEnded: boolean, out: Outbox) => void
 
@@ -67,7 +73,15 @@ export class Outcomes {
     this.#searches.set(producerId, search)
     for (let index = 0; index < transactionsTopic.partitions; index++) {
       const question = { kind: 'find-outcome', producerId, epoch }
-      this.#asked.set(out.ask<AskLeader>(this.#leaders, { kind: 'ask-leader', place: { transactions: index }, question, waitMs: answerMs }, answerMs), search)
+      this.#asked.set(
+        out.ask<AskLeader>(this.#leaders, {
+          kind: 'ask-leader',
+          place: { transactions: index },
+          question,
+          waitMs: answerMs
+        }, answerMs),
+        search
+      )
     }
     return true
   }
@@ -80,7 +94,9 @@ export class Outcomes {
     search.unanswered--
     const { producerId, epoch, first } = search
     if (this.#searches.get(producerId) !== search) return true
-    const outcome = reply.kind === 'outcome-known' && (reply as OutcomeKnown).errorCode === ErrorCode.NONE ? reply as OutcomeKnown : undefined
+    const outcome = reply.kind === 'outcome-known' && (reply as OutcomeKnown).errorCode === ErrorCode.NONE
+      ? reply as OutcomeKnown
+      : undefined
     if (outcome === undefined) search.isCertain = false
     const isKnown = outcome !== undefined && outcome.outcome !== 'unknown'
     if (!isKnown && search.unanswered > 0) return true

@@ -29,7 +29,9 @@ export function fileAborted (transactions: Transactions, log: Log, out: EffectSi
     const { base } = segment
     const end = segments[index + 1]?.base ?? Infinity
     if (end <= transactions.filedEnd) continue
-    if (base === closedEnd && unwritten.length === 0 && transactions.abortedCount >= filingPace.rangesMax) log.endSegment(out)
+    if (base === closedEnd && unwritten.length === 0 && transactions.abortedCount >= filingPace.rangesMax) {
+      log.endSegment(out)
+    }
     if (base >= closedEnd || end > stableEnd || unwritten.length === filesMax) break
     const ranges = transactions.abortedIn(base, end, Infinity).ranges!
     if (ranges.length > 0 && !segment.hasAborted) unwritten.push({ segment, ranges })

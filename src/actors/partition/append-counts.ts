@@ -1,10 +1,10 @@
 /** Counts what a leader appends, and hands the sums over once a turn: metrics in shared memory are too slow to be updated by each request. */
 export interface AppendMetrics {
   /** As leader, in one turn. */
-  appended (batches: number, records: number, bytes: number): void
-  duplicate (): void
+  appended(batches: number, records: number, bytes: number): void
+  duplicate(): void
   /** Messages were left out that the topic has already. */
-  repeated (records: number): void
+  repeated(records: number): void
 }
 
 export class AppendCounts {

@@ -11,7 +11,13 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, Offset } from '../../base/domain/ids.ts'
 import {
-  BatchFault, baseSequenceOf, isTransactional, lastOffsetDeltaOf, producerEpochOf, producerIdOf, validateBatch
+  BatchFault,
+  baseSequenceOf,
+  isTransactional,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf,
+  validateBatch
 } from '../../record/record-batch.ts'
 import type { PlacedReplica } from '../../replica/placed-replica.ts'
 import type { Replica } from '../../replica/replica.ts'
@@ -74,7 +80,9 @@ export class Appends {
     })
   }
 
-  get waitingCount (): number { return this.#waiting.count + this.#waitingOwn.count + this.#joins.count }
+  get waitingCount (): number {
+    return this.#waiting.count + this.#waitingOwn.count + this.#joins.count
+  }
 
   receive (append: Append, out: Outbox, now: number): void {
     const errorCode = this.#problem(append, now)
@@ -102,11 +110,17 @@ export class Appends {
       if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
     }
     const { delays, prepares = false } = append
-    const delayed = limits.delaysByHeaders || delays === true || prepares ? pending.take(records, prepares, limits, now, out) : undefined
-    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#refuse(append, delayed.errorCode, out, delayed)
+    const delayed = limits.delaysByHeaders || delays === true || prepares
+      ? pending.take(records, prepares, limits, now, out)
+      : undefined
+    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) {
+      return this.#refuse(append, delayed.errorCode, out, delayed)
+    }
     const baseOffset = delayed?.baseOffset ?? log.logEndOffset
     const { dedup } = this.#state
-    const repeated = dedup === undefined || delayed !== undefined || isPart ? undefined : dedup.take(records, baseOffset, this.#options.wallMs(now))
+    const repeated = dedup === undefined || delayed !== undefined || isPart
+      ? undefined
+      : dedup.take(records, baseOffset, this.#options.wallMs(now))
     const duplicateCount = repeated?.count ?? 0
     if (duplicateCount > 0) this.#options.metrics.repeated(duplicateCount)
     const stored = repeated === undefined ? records : repeated.batch
@@ -141,8 +155,9 @@ export class Appends {
     duplicateCount: number,
     out: Outbox
   ): void {
-    if (acks === 0 || lastOffset < this.#acknowledgedEnd) this.#answer(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
-    else this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount)
+    if (acks === 0 || lastOffset < this.#acknowledgedEnd) {
+      this.#answer(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount)
+    } else this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount)
   }
 
   endTurn (): void {
@@ -152,7 +167,11 @@ export class Appends {
   /** Why nothing can be written here; 0: it can. */
   writeProblem (): number {
     const { log, role } = this.#replica
-    if (role !== 'leader') return log.refusal === undefined || log.refusal === 'truncating' ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR
+    if (role !== 'leader') {
+      return log.refusal === undefined || log.refusal === 'truncating'
+        ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+        : ErrorCode.KAFKA_STORAGE_ERROR
+    }
     if (log.refusal !== undefined) return ErrorCode.KAFKA_STORAGE_ERROR
     return this.#replica.canAppend ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
@@ -177,9 +196,13 @@ export class Appends {
     const problem = this.writeProblem()
     if (problem !== ErrorCode.NONE) return problem
     if (pending.isShortOfRoom) return ErrorCode.KAFKA_STORAGE_ERROR
-    if (acks === -1 && (placed.isStuck || placed.inSyncCount < limits.minInsyncReplicas)) return ErrorCode.NOT_ENOUGH_REPLICAS
+    if (acks === -1 && (placed.isStuck || placed.inSyncCount < limits.minInsyncReplicas)) {
+      return ErrorCode.NOT_ENOUGH_REPLICAS
+    }
     if (records.length > limits.batchBytesMax) return ErrorCode.MESSAGE_TOO_LARGE
-    return log.pendingBytes + records.length > pendingBytesMax && log.pendingBytes > 0 ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
+    return log.pendingBytes + records.length > pendingBytesMax && log.pendingBytes > 0
+      ? ErrorCode.NOT_ENOUGH_REPLICAS
+      : ErrorCode.NONE
   }
 
   /** @returns whether it was the answer of a transaction's coordinator */
@@ -206,7 +229,8 @@ export class Appends {
 
   /** What waits is gone or has an unknown outcome, and clients send it again. */
   deposed (out: Outbox): void {
-    const fail = (replyTo: ActorId, correlation: number): void => this.#answer(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
+    const fail = (replyTo: ActorId, correlation: number): void =>
+      this.#answer(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
     this.#waiting.take(Infinity, fail)
     this.#waitingOwn.take(Infinity, fail)
     this.#joins.deposed(out)
@@ -219,7 +243,13 @@ export class Appends {
 
   /** The batch before this one is not in the log. @param confirmed  this leads, so that is true */
   answerRefused ({ replyTo, correlation }: RefusedAppend, confirmed: boolean, out: Outbox): void {
-    this.#answer(out, replyTo, correlation, confirmed ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
+    this.#answer(
+      out,
+      replyTo,
+      correlation,
+      confirmed ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      -1
+    )
   }
 
   #refuse ({ records, replyTo, correlation }: Append, errorCode: number, out: Outbox, refused?: Taken): void {
@@ -227,9 +257,25 @@ export class Appends {
     this.#answer(out, replyTo, correlation, errorCode, -1, 0, refused)
   }
 
-  #answer (out: Outbox, replyTo: ActorId, correlation: number, errorCode: number, baseOffset: number, duplicateCount = 0, refused?: Taken): void {
+  #answer (
+    out: Outbox,
+    replyTo: ActorId,
+    correlation: number,
+    errorCode: number,
+    baseOffset: number,
+    duplicateCount = 0,
+    refused?: Taken
+  ): void {
     out.tell<Appended>(replyTo, {
-      kind: 'appended', correlation, errorCode, baseOffset, duplicateCount, logAppendTimeMs: -1, logStartOffset: this.#replica.log.logStartOffset, problem: refused?.problem, badRecord: refused?.badRecord
+      kind: 'appended',
+      correlation,
+      errorCode,
+      baseOffset,
+      duplicateCount,
+      logAppendTimeMs: -1,
+      logStartOffset: this.#replica.log.logStartOffset,
+      problem: refused?.problem,
+      badRecord: refused?.badRecord
     })
   }
 }

@@ -14,8 +14,19 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { Codec, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import {
-  BatchFault, baseSequenceOf, baseTimestampOf, batchHeaderBytes, codecOf, hasProducer, isControl, isLogAppendTime, isPlain,
-  maxTimestampOf, recordBytesMin, recordCountOf, setMaxTimestamp
+  BatchFault,
+  baseSequenceOf,
+  baseTimestampOf,
+  batchHeaderBytes,
+  codecOf,
+  hasProducer,
+  isControl,
+  isLogAppendTime,
+  isPlain,
+  maxTimestampOf,
+  recordBytesMin,
+  recordCountOf,
+  setMaxTimestamp
 } from '../../record/record-batch.ts'
 import { RecordScan } from '../../record/record-scan.ts'
 import type { PartitionConfig } from './messages.ts'
@@ -64,9 +75,13 @@ export class BatchCheck {
     const count = recordCountOf(batch, 0)
     const { checkRecords } = limits
     if ((count > usualReadMax || !checkRecords) && this.#isUsual(batch, limits, now)) {
-      return !checkRecords || this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0), usualReadMax) ? ErrorCode.NONE : ErrorCode.INVALID_RECORD
+      return !checkRecords || this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0), usualReadMax)
+        ? ErrorCode.NONE
+        : ErrorCode.INVALID_RECORD
     }
-    return this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0)) ? this.#judgeTimes(batch, limits, now) : ErrorCode.INVALID_RECORD
+    return this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0))
+      ? this.#judgeTimes(batch, limits, now)
+      : ErrorCode.INVALID_RECORD
   }
 
   /** Looks at a batch that is compressed, or is not a client's to write. */
@@ -89,13 +104,19 @@ export class BatchCheck {
     const max = maxTimestampOf(batch, 0)
     if (max > this.#clockMs + timestampAfterMaxMs) this.askClock(now)
     const freshFromMs = this.#clockMs - freshMs
-    return base >= freshFromMs && max >= freshFromMs && max <= this.#clockMs + timestampAfterMaxMs && timestampBeforeMaxMs >= this.#clockMs
+    return base >= freshFromMs && max >= freshFromMs && max <= this.#clockMs + timestampAfterMaxMs &&
+      timestampBeforeMaxMs >= this.#clockMs
   }
 
   #open (batch: Uint8Array, codec: number, count: number, limits: Limits, now: number): ErrorCode {
     let isSound = false
     try {
-      isSound = this.#scan.read(decompress(codec, batch.subarray(batchHeaderBytes), unpackedBytesMax), 0, count, baseTimestampOf(batch, 0))
+      isSound = this.#scan.read(
+        decompress(codec, batch.subarray(batchHeaderBytes), unpackedBytesMax),
+        0,
+        count,
+        baseTimestampOf(batch, 0)
+      )
     } catch (error) {
       if (error instanceof UnpackedSizeError) return this.#judgeUnopened(batch, count, limits, now)
     }
@@ -108,7 +129,9 @@ export class BatchCheck {
     const { oldest, youngest, hasUntimed } = this.#scan
     if (hasUntimed || youngest > this.#clockMs + timestampAfterMaxMs || timestampBeforeMaxMs < this.#clockMs) {
       this.askClock(now)
-      if (youngest > this.#clockMs + timestampAfterMaxMs || oldest < this.#clockMs - timestampBeforeMaxMs) return ErrorCode.INVALID_TIMESTAMP
+      if (youngest > this.#clockMs + timestampAfterMaxMs || oldest < this.#clockMs - timestampBeforeMaxMs) {
+        return ErrorCode.INVALID_TIMESTAMP
+      }
     }
     const maxTimestamp = hasUntimed ? Math.max(youngest, this.#clockMs) : youngest
     if (maxTimestamp !== maxTimestampOf(batch, 0)) setMaxTimestamp(batch, 0, maxTimestamp)
@@ -127,10 +150,14 @@ export class BatchCheck {
 
 export function errorOfFault (fault: BatchFault): ErrorCode {
   switch (fault) {
-    case BatchFault.magic: return ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
+    case BatchFault.magic:
+      return ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
     case BatchFault.notOne:
-    case BatchFault.count: return ErrorCode.INVALID_RECORD
-    case BatchFault.timestamp: return ErrorCode.INVALID_TIMESTAMP
-    default: return ErrorCode.CORRUPT_MESSAGE
+    case BatchFault.count:
+      return ErrorCode.INVALID_RECORD
+    case BatchFault.timestamp:
+      return ErrorCode.INVALID_TIMESTAMP
+    default:
+      return ErrorCode.CORRUPT_MESSAGE
   }
 }

@@ -16,7 +16,8 @@ const idLengthShift = 16
 const append: MessageCodec<Append> = {
   kind: 'append',
   code: 1,
-  size: ({ records, transaction }) => 16 + records.length + (transaction === undefined ? 0 : Buffer.byteLength(transaction.id)),
+  size: ({ records, transaction }) =>
+    16 + records.length + (transaction === undefined ? 0 : Buffer.byteLength(transaction.id)),
   write: ({ replyTo, correlation, acks, records, delays, prepares, transaction }, { bytes, view }, offset) => {
     view.setUint32(offset, replyTo, true)
     view.setUint32(offset + 4, correlation, true)
@@ -130,14 +131,27 @@ const fetched: MessageCodec<Fetched> = {
   kind: 'fetched',
   code: 4,
   size: ({ plan }) => fetchedBytes + (plan?.aborted?.length ?? 0) * abortedBytes,
-  write: ({ correlation, errorCode, highWatermark, lastStableOffset, logStartOffset, plan, diverging }, { view }, offset) => {
+  write: (
+    { correlation, errorCode, highWatermark, lastStableOffset, logStartOffset, plan, diverging },
+    { view },
+    offset
+  ) => {
     view.setUint32(offset, correlation, true)
     view.setInt32(offset + 4, errorCode, true)
     view.setFloat64(offset + 8, highWatermark, true)
     view.setFloat64(offset + 16, logStartOffset, true)
     view.setFloat64(offset + 96, lastStableOffset, true)
     const isApart = diverging !== undefined && diverging !== null
-    view.setUint32(offset + 24, isApart ? isDiverging : plan === null ? 0 : hasPlan | (plan.hot ? isHot : 0) | (plan.indexed ? isIndexed : 0) | (plan.aborted === null ? isAbortedOnFile : 0), true)
+    view.setUint32(
+      offset + 24,
+      isApart
+        ? isDiverging
+        : plan === null
+        ? 0
+        : hasPlan | (plan.hot ? isHot : 0) | (plan.indexed ? isIndexed : 0) |
+          (plan.aborted === null ? isAbortedOnFile : 0),
+      true
+    )
     if (isApart) {
       view.setFloat64(offset + 32, diverging.epoch, true)
       view.setFloat64(offset + 40, diverging.endOffset, true)
@@ -174,23 +188,29 @@ const fetched: MessageCodec<Fetched> = {
       plan: (flags & hasPlan) === 0
         ? null
         : {
-            segmentBase: view.getFloat64(offset + 32, true) as Offset,
-            fileId: view.getFloat64(offset + 40, true),
-            position: view.getFloat64(offset + 48, true),
-            bytes: view.getFloat64(offset + 56, true),
-            offset: view.getFloat64(offset + 64, true) as Offset,
-            endOffset: view.getFloat64(offset + 72, true) as Offset,
-            highWatermark: view.getFloat64(offset + 80, true) as Offset,
-            hot: (flags & isHot) !== 0,
-            indexed: (flags & isIndexed) !== 0,
-            version: view.getFloat64(offset + 88, true),
-            // Replicas read on their own threads.
-            visibleOnly: true,
-            aborted: (flags & isAbortedOnFile) !== 0 ? null : length === fetchedBytes ? noneAborted : abortedAt(view, offset + fetchedBytes, offset + length),
-            fillerTerm: fillerTerm < 0 ? undefined : fillerTerm as Term,
-            memory: undefined
-          },
-      diverging: (flags & isDiverging) === 0 ? null : { epoch: view.getFloat64(offset + 32, true), endOffset: view.getFloat64(offset + 40, true) }
+          segmentBase: view.getFloat64(offset + 32, true) as Offset,
+          fileId: view.getFloat64(offset + 40, true),
+          position: view.getFloat64(offset + 48, true),
+          bytes: view.getFloat64(offset + 56, true),
+          offset: view.getFloat64(offset + 64, true) as Offset,
+          endOffset: view.getFloat64(offset + 72, true) as Offset,
+          highWatermark: view.getFloat64(offset + 80, true) as Offset,
+          hot: (flags & isHot) !== 0,
+          indexed: (flags & isIndexed) !== 0,
+          version: view.getFloat64(offset + 88, true),
+          // Replicas read on their own threads.
+          visibleOnly: true,
+          aborted: (flags & isAbortedOnFile) !== 0
+            ? null
+            : length === fetchedBytes
+            ? noneAborted
+            : abortedAt(view, offset + fetchedBytes, offset + length),
+          fillerTerm: fillerTerm < 0 ? undefined : fillerTerm as Term,
+          memory: undefined
+        },
+      diverging: (flags & isDiverging) === 0
+        ? null
+        : { epoch: view.getFloat64(offset + 32, true), endOffset: view.getFloat64(offset + 40, true) }
     }
   }
 }
@@ -198,7 +218,11 @@ const fetched: MessageCodec<Fetched> = {
 function abortedAt (view: DataView, start: number, end: number): AbortedRange[] {
   const ranges: AbortedRange[] = []
   for (let at = start; at < end; at += abortedBytes) {
-    ranges.push({ producerId: view.getFloat64(at, true), first: view.getFloat64(at + 8, true), marker: view.getFloat64(at + 16, true) })
+    ranges.push({
+      producerId: view.getFloat64(at, true),
+      first: view.getFloat64(at + 8, true),
+      marker: view.getFloat64(at + 16, true)
+    })
   }
   return ranges
 }
@@ -212,7 +236,11 @@ const unwatch: MessageCodec<Unwatch> = {
     view.setUint32(offset, replyTo, true)
     view.setUint32(offset + 4, correlation, true)
   },
-  read: ({ view }, offset) => ({ kind: 'unwatch', replyTo: view.getUint32(offset, true) as ActorId, correlation: view.getUint32(offset + 4, true) })
+  read: ({ view }, offset) => ({
+    kind: 'unwatch',
+    replyTo: view.getUint32(offset, true) as ActorId,
+    correlation: view.getUint32(offset + 4, true)
+  })
 }
 
 export const partitionCodecs = [append, appended, fetch, fetched, unwatch] as unknown as readonly MessageCodec[]

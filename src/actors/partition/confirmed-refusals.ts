@@ -33,7 +33,9 @@ export class ConfirmedRefusals {
     this.#answer = answer
   }
 
-  get count (): number { return this.#open.length }
+  get count (): number {
+    return this.#open.length
+  }
 
   /** Who is alone knows that it leads, and answers at once. So does who cannot find it out. */
   refuse (refused: Refused, out: Outbox): void {

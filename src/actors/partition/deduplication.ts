@@ -26,7 +26,16 @@ import { Header } from '../../pending/header.ts'
 import { hash128 } from '../../base/encoding/murmur3.ts'
 import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import { repeatedBatch } from '../../record/hidden-batch.ts'
-import { baseTimestampOf, batchHeaderBytes, codecOf, hasProducer, isTransactional, lastOffsetDeltaOf, maxTimestampOf, recordCountOf } from '../../record/record-batch.ts'
+import {
+  baseTimestampOf,
+  batchHeaderBytes,
+  codecOf,
+  hasProducer,
+  isTransactional,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  recordCountOf
+} from '../../record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../../record/record-parts.ts'
 import { RecordError } from '../../record/records.ts'
 import { MessageTable } from './message-table.ts'
@@ -74,7 +83,9 @@ export class Deduplication {
     this.#table = new MessageTable(config.messagesMax)
   }
 
-  get size (): number { return this.#table.count }
+  get size (): number {
+    return this.#table.count
+  }
 
   configure (config: DedupConfig): void {
     const { by, messagesMax } = this.#config
@@ -95,7 +106,11 @@ export class Deduplication {
     const count = recordCountOf(batch, 0) - this.#kept.length / 2
     if (count === 0) return undefined
     if (this.#kept.length === 0) {
-      return { count, batch: hasProducer(batch, 0) ? repeatedBatch(batch) : undefined, original: { baseOffset: this.#firstOffset, lastOffset: this.#lastOffset } }
+      return {
+        count,
+        batch: hasProducer(batch, 0) ? repeatedBatch(batch) : undefined,
+        original: { baseOffset: this.#firstOffset, lastOffset: this.#lastOffset }
+      }
     }
     const rest = frameKept(batch, payload, this.#kept, this.#youngestMs)
     // As followers read it: the last record may stand elsewhere now.
@@ -143,7 +158,9 @@ export class Deduplication {
       this.#readRecords(batch, payload, offset, nowMs)
       return payload
     } catch (error) {
-      if (!(error instanceof RecordError || error instanceof CompressionError || error instanceof UnpackedSizeError)) throw error
+      if (!(error instanceof RecordError || error instanceof CompressionError || error instanceof UnpackedSizeError)) {
+        throw error
+      }
       this.#table.truncate(offset)
       return undefined
     }
@@ -183,7 +200,9 @@ export class Deduplication {
     if (at !== payload.length) throw new RecordError('more bytes than records')
   }
 
-  #isWithin (a: number, b: number): boolean { return Math.abs(a - b) <= this.#config.ttlMs }
+  #isWithin (a: number, b: number): boolean {
+    return Math.abs(a - b) <= this.#config.ttlMs
+  }
 
   /** @returns whether the record that was found last has something to be known by; {@link #hash} is that of it */
   #hashRecord (payload: Uint8Array): boolean {

@@ -14,7 +14,9 @@ export class FetchWaiters {
     this.#max = max
   }
 
-  get count (): number { return this.#waiters.length }
+  get count (): number {
+    return this.#waiters.length
+  }
 
   /** @returns whether there was room */
   add (fetch: Fetch): boolean {

@@ -49,7 +49,9 @@ export class Fetches {
   }
 
   deposed (out: Outbox): void {
-    for (const fetch of [...this.#watching.takeAll(), ...this.#watchingStable.takeAll()]) this.#reads.answerFetch(fetch, out)
+    for (const fetch of [...this.#watching.takeAll(), ...this.#watchingStable.takeAll()]) {
+      this.#reads.answerFetch(fetch, out)
+    }
   }
 
   /** @param confirmed  this leads, so what is asked for is not there */

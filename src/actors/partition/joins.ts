@@ -73,7 +73,9 @@ export class Joins {
     this.#state = options.state
   }
 
-  get count (): number { return this.#joins.size }
+  get count (): number {
+    return this.#joins.size
+  }
 
   /** Whether the batch can be appended without a question: it goes on with a transaction, or is refused anyway. */
   isKnown (append: Append): boolean {
@@ -91,12 +93,15 @@ export class Joins {
     const isFull = openCount >= producersMaxDefault || abortedCount >= abortedMax
     if (isFull && !this.#isFull) this.#options.metrics.refusingTransactions(openCount, abortedCount)
     this.#isFull = isFull
-    if (isFull || !this.#options.room.take(records.length)) return this.#options.refuse(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    if (isFull || !this.#options.room.take(records.length)) {
+      return this.#options.refuse(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    }
     const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
     const key = `${producerId}/${epoch}/${transaction!.id}`
     const held = { ...append, records: records.slice() } // the bytes are borrowed
     const begun = this.#joins.get(key)
-    const join = begun ?? { key, producerId, epoch, transaction: transaction!, untilMs: now + heldMsMax, held: [], isAskedAgain: false }
+    const join = begun ??
+      { key, producerId, epoch, transaction: transaction!, untilMs: now + heldMsMax, held: [], isAskedAgain: false }
     join.held.push(held)
     if (begun !== undefined) return
     this.#joins.set(key, join)
@@ -110,9 +115,24 @@ export class Joins {
     const waitMs = Math.min(coordinatorMs, leftMs - 2 * travelMs)
     if (waitMs <= 0) return this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
     const question: Omit<JoinTransaction, 'replyTo' | 'correlation'> = {
-      kind: 'join-transaction', transactionalId, producerId, epoch, connection: 0, topics: [[topicId, [partition]]], adds, waitMs
+      kind: 'join-transaction',
+      transactionalId,
+      producerId,
+      epoch,
+      connection: 0,
+      topics: [[topicId, [partition]]],
+      adds,
+      waitMs
     }
-    this.#asked.set(out.ask<AskLeader>(leaders, { kind: 'ask-leader', place: { transactionalId }, question, waitMs: leftMs - travelMs }, leftMs), join)
+    this.#asked.set(
+      out.ask<AskLeader>(leaders, {
+        kind: 'ask-leader',
+        place: { transactionalId },
+        question,
+        waitMs: leftMs - travelMs
+      }, leftMs),
+      join
+    )
   }
 
   /** @returns whether it was the answer to a question of this one */
@@ -138,7 +158,9 @@ export class Joins {
     const { transactions } = this.#state
     const openEpoch = transactions?.openEpoch(producerId)
     if (openEpoch !== undefined && transactions!.openNumber(producerId) !== number) {
-      if (openEpoch >= epoch || !this.#options.replica.canAppend) return this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      if (openEpoch >= epoch || !this.#options.replica.canAppend) {
+        return this.#refuse(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      }
       // What is written now would be taken for a part of it.
       this.#options.abortLost(producerId, openEpoch, number, out, now)
     }
@@ -172,8 +194,11 @@ function errorForProducer (errorCode: number): number {
   switch (errorCode) {
     case ErrorCode.NOT_COORDINATOR:
     case ErrorCode.COORDINATOR_NOT_AVAILABLE:
-    case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS: return ErrorCode.NOT_ENOUGH_REPLICAS
-    case ErrorCode.PRODUCER_FENCED: return ErrorCode.INVALID_PRODUCER_EPOCH
-    default: return errorCode
+    case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+      return ErrorCode.NOT_ENOUGH_REPLICAS
+    case ErrorCode.PRODUCER_FENCED:
+      return ErrorCode.INVALID_PRODUCER_EPOCH
+    default:
+      return errorCode
   }
 }

@@ -28,7 +28,9 @@ export class LogStarts {
   }
 
   commit (highWatermark: Offset): void {
-    while (this.#pending.length > 0 && this.#pending[0]!.at < highWatermark) this.committed = this.#pending.shift()!.offset as Offset
+    while (this.#pending.length > 0 && this.#pending[0]!.at < highWatermark) {
+      this.committed = this.#pending.shift()!.offset as Offset
+    }
   }
 
   /**

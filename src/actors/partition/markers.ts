@@ -19,9 +19,9 @@ const waitingMax = 10_000
 /** What operators are to know. */
 export interface TransactionMetrics {
   /** Nobody knew any more how this transaction had ended: it was aborted. */
-  abortedLost (producerId: number, epoch: number): void
+  abortedLost(producerId: number, epoch: number): void
   /** No new transactions are taken: there are too many open or aborted ones in memory. */
-  refusingTransactions (openCount: number, abortedCount: number): void
+  refusingTransactions(openCount: number, abortedCount: number): void
 }
 
 interface Waiting {
@@ -57,14 +57,20 @@ export class Markers {
     this.#state = options.state
     this.#outcomes = new Outcomes(
       options.leaders,
-      (producerId, epoch, outcome, out, now) => this.#answerAborts(producerId, this.#found(producerId, epoch, outcome, out, now), out),
-      (producerId, hasEnded, out) => this.#answerAborts(producerId, hasEnded ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+      (producerId, epoch, outcome, out, now) =>
+        this.#answerAborts(producerId, this.#found(producerId, epoch, outcome, out, now), out),
+      (producerId, hasEnded, out) =>
+        this.#answerAborts(producerId, hasEnded ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     )
   }
 
-  get waitingCount (): number { return this.#waiting.length + this.#aborts.length }
+  get waitingCount (): number {
+    return this.#waiting.length + this.#aborts.length
+  }
   /** At the last look. */
-  get hangingCount (): number { return this.#hangingCount }
+  get hangingCount (): number {
+    return this.#hangingCount
+  }
 
   /** @param problem  why nothing can be written here; 0: it can */
   receive (request: WriteMarkers, problem: number, out: Outbox, now: number): void {
@@ -84,9 +90,13 @@ export class Markers {
     const ended = producers.endedOf(producerId)
     let refusal = this.#refusal(problem)
     if (refusal === ErrorCode.NONE && producers.isOld(producerId, epoch)) refusal = ErrorCode.INVALID_PRODUCER_EPOCH
-    if (refusal === ErrorCode.NONE && ended !== undefined && coordinatorTerm < ended.coordinatorTerm) refusal = ErrorCode.TRANSACTION_COORDINATOR_FENCED
+    if (refusal === ErrorCode.NONE && ended !== undefined && coordinatorTerm < ended.coordinatorTerm) {
+      refusal = ErrorCode.TRANSACTION_COORDINATOR_FENCED
+    }
     const isOpen = transactions?.openEpoch(producerId) !== undefined
-    if (refusal === ErrorCode.NONE && isOpen && !this.#outcomes.search(producerId, transactions, out)) refusal = ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (refusal === ErrorCode.NONE && isOpen && !this.#outcomes.search(producerId, transactions, out)) {
+      refusal = ErrorCode.COORDINATOR_NOT_AVAILABLE
+    }
     if (refusal !== ErrorCode.NONE) this.#answer(request, [refusal], out)
     else if (isOpen) this.#aborts.push(request)
     else this.#answerCommitted(request, out)
@@ -113,7 +123,9 @@ export class Markers {
     const open = transactions?.openNumber(producerId)
     // The coordinator began a later one, so this one had ended everywhere.
     if (open !== undefined && number < open) return 0
-    if (open !== undefined || ended !== undefined || transactions?.openEpoch(producerId) === undefined) return this.#append(marker, out, now)
+    if (open !== undefined || ended !== undefined || transactions?.openEpoch(producerId) === undefined) {
+      return this.#append(marker, out, now)
+    }
     // What is open began under an earlier leader, and nothing else is known of the producer: this marker may be that of one before it.
     this.#outcomes.search(producerId, transactions, out)
     return undefined
@@ -187,12 +199,19 @@ export class Markers {
   /** What waits has an unknown outcome. */
   deposed (out: Outbox): void {
     this.#outcomes.deposed()
-    for (const { request, errorCodes } of this.#waiting.splice(0)) this.#answer(request, errorCodes.map(() => ErrorCode.NOT_LEADER_OR_FOLLOWER), out)
+    for (const { request, errorCodes } of this.#waiting.splice(0)) {
+      this.#answer(request, errorCodes.map(() => ErrorCode.NOT_LEADER_OR_FOLLOWER), out)
+    }
     for (const request of this.#aborts.splice(0)) this.#answer(request, [ErrorCode.NOT_LEADER_OR_FOLLOWER], out)
   }
 
-  #answer ({ kind, replyTo, correlation }: WriteMarkers | AbortTransaction, errorCodes: readonly number[], out: Outbox): void {
-    if (kind === 'abort-transaction') out.tell<TransactionAborted>(replyTo, { kind: 'transaction-aborted', correlation, errorCode: errorCodes[0]! })
-    else out.tell<MarkersWritten>(replyTo, { kind: 'markers-written', correlation, errorCodes })
+  #answer (
+    { kind, replyTo, correlation }: WriteMarkers | AbortTransaction,
+    errorCodes: readonly number[],
+    out: Outbox
+  ): void {
+    if (kind === 'abort-transaction') {
+      out.tell<TransactionAborted>(replyTo, { kind: 'transaction-aborted', correlation, errorCode: errorCodes[0]! })
+    } else out.tell<MarkersWritten>(replyTo, { kind: 'markers-written', correlation, errorCodes })
   }
 }

@@ -32,8 +32,12 @@ export class MessageTable {
     this.#allocate(capacityMin)
   }
 
-  get count (): number { return this.#count }
-  get capacity (): number { return this.#capacity }
+  get count (): number {
+    return this.#count
+  }
+  get capacity (): number {
+    return this.#capacity
+  }
 
   /** Returns the place of the newest entry with this hash, valid until the next change; -1: there is none. */
   find (hash: Uint32Array): number {
@@ -48,13 +52,19 @@ export class MessageTable {
       age = next
       const place = number & mask
       const at = place * wordsEach
-      if (words[at] === hash[0] && words[at + 1] === hash[1] && words[at + 2] === hash[2] && words[at + 3] === hash[3]) return place
+      if (
+        words[at] === hash[0] && words[at + 1] === hash[1] && words[at + 2] === hash[2] && words[at + 3] === hash[3]
+      ) return place
       number = this.#older[place]!
     }
   }
 
-  offsetAt (place: number): number { return this.#numbers[place * numbersEach + 2]! }
-  timeAt (place: number): number { return this.#numbers[place * numbersEach + 3]! }
+  offsetAt (place: number): number {
+    return this.#numbers[place * numbersEach + 2]!
+  }
+  timeAt (place: number): number {
+    return this.#numbers[place * numbersEach + 3]!
+  }
 
   /** Takes in a message that stands behind all others. Without room the oldest is forgotten. */
   add (hash: Uint32Array, offset: number, time: number): void {
@@ -111,7 +121,9 @@ export class MessageTable {
     // In memory of its own, where numbers may begin.
     const numbers = new Float64Array(new Uint8Array(bytes).buffer)
     const words = new Uint32Array(numbers.buffer)
-    for (let at = 0; at < numbers.length; at += numbersEach) this.add(words.subarray(2 * at, 2 * at + 4), numbers[at + 2]!, numbers[at + 3]!)
+    for (let at = 0; at < numbers.length; at += numbersEach) {
+      this.add(words.subarray(2 * at, 2 * at + 4), numbers[at + 2]!, numbers[at + 3]!)
+    }
   }
 
   #allocate (capacity: number): void {

@@ -217,12 +217,25 @@ export interface PartitionConfig extends LogConfig {
   readonly dedup?: DedupConfig | undefined
 }
 
-export type PartitionRequest = Append | Fetch | Unwatch | ListOffset | EpochEnd | DeleteRecords | DescribeProducers | AbortTransaction | DescribeLog | PendingRequest | HalfPoll | HalfPollEnd
+export type PartitionRequest =
+  Append |
+  Fetch |
+  Unwatch |
+  ListOffset |
+  EpochEnd |
+  DeleteRecords |
+  DescribeProducers |
+  AbortTransaction |
+  DescribeLog |
+  PendingRequest |
+  HalfPoll |
+  HalfPollEnd
 export type PartitionReply = Appended | Fetched | ListedOffset | EpochEnded | RecordsDeleted
 
 /** What wants an answer, unlike the end of a wait. */
 export type AnsweredRequest = Exclude<PartitionRequest, Unwatch | HalfPollEnd>
-export const isAnswered = (request: PartitionRequest): request is AnsweredRequest => request.kind !== 'unwatch' && request.kind !== 'half-poll-end'
+export const isAnswered = (request: PartitionRequest): request is AnsweredRequest =>
+  request.kind !== 'unwatch' && request.kind !== 'half-poll-end'
 
 /** What a request that is refused is answered with, besides the error. */
 const refusals = {
@@ -235,7 +248,16 @@ const refusals = {
   'abort-transaction': { kind: 'transaction-aborted' },
   'describe-log': { kind: 'log-described', bytes: 0, lag: 0 },
   'pending-ask': { kind: 'pending-answered', messages: [] },
-  'pending-list': { kind: 'pending-listed', pending: 0, pendingBytes: 0, delivered: 0, cancelled: 0, failed: 0, nextDueMs: -1, messages: [] },
+  'pending-list': {
+    kind: 'pending-listed',
+    pending: 0,
+    pendingBytes: 0,
+    delivered: 0,
+    cancelled: 0,
+    failed: 0,
+    nextDueMs: -1,
+    messages: []
+  },
   'half-list': { kind: 'half-listed', prepared: 0, inDoubt: 0, messages: [] },
   'half-poll': { kind: 'half-polled', messages: [], records: new Uint8Array(0) }
 }

@@ -5,7 +5,16 @@
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { controlRecordOf } from '../../record/control-record.ts'
-import { baseOffsetOf, baseSequenceOf, isControl, isTransactional, lastOffsetDeltaOf, maxTimestampOf, producerEpochOf, producerIdOf } from '../../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  baseSequenceOf,
+  isControl,
+  isTransactional,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  producerEpochOf,
+  producerIdOf
+} from '../../record/record-batch.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
@@ -20,8 +29,14 @@ import { Transactions, type TransactionsSnapshot } from './transactions.ts'
 type PendingSnapshot = readonly [pendingFrom?: number, highestJob?: number]
 /** The first field marks the form of a snapshot; what is older holds the producers alone. The second form is written from the first transaction on. */
 type LogSnapshot =
-  | readonly [form: 'partition-1', producers: Uint8Array, starts: LogStartsSnapshot, ...PendingSnapshot]
-  | readonly [form: 'partition-2', producers: Uint8Array, starts: LogStartsSnapshot, transactions: TransactionsSnapshot, ...PendingSnapshot]
+  readonly [form: 'partition-1', producers: Uint8Array, starts: LogStartsSnapshot, ...PendingSnapshot] |
+  readonly [
+    form: 'partition-2',
+    producers: Uint8Array,
+    starts: LogStartsSnapshot,
+    transactions: TransactionsSnapshot,
+    ...PendingSnapshot
+  ]
 /** Written while messages are known: these, and a snapshot of one of the forms above. */
 type Snapshot = readonly [form: 'partition-3', messages: DedupSnapshot, log: Uint8Array]
 
@@ -50,11 +65,14 @@ export class PartitionState implements DerivedState {
 
   /** The topic's settings have changed. @param dedup  undefined: messages may come again */
   configure (dedup: DedupConfig | undefined): void {
-    if (dedup === undefined || this.dedup === undefined) this.dedup = dedup === undefined ? undefined : new Deduplication(dedup)
-    else this.dedup.configure(dedup)
+    if (dedup === undefined || this.dedup === undefined) {
+      this.dedup = dedup === undefined ? undefined : new Deduplication(dedup)
+    } else this.dedup.configure(dedup)
   }
 
-  get keptFrom (): number { return Math.min(this.savedEnd, this.pendingFrom === undefined ? Infinity : this.bodiesFrom) }
+  get keptFrom (): number {
+    return Math.min(this.savedEnd, this.pendingFrom === undefined ? Infinity : this.bodiesFrom)
+  }
 
   apply (batch: Uint8Array): void {
     if (isMarker(batch, 0)) return this.end(batch, baseOffsetOf(batch, 0))
@@ -90,7 +108,14 @@ export class PartitionState implements DerivedState {
     const id = producerIdOf(batch, 0)
     if (id < 0) return
     const epoch = producerEpochOf(batch, 0)
-    this.producers.update(id, epoch, baseSequenceOf(batch, 0), offset, lastOffsetDeltaOf(batch, 0), maxTimestampOf(batch, 0))
+    this.producers.update(
+      id,
+      epoch,
+      baseSequenceOf(batch, 0),
+      offset,
+      lastOffsetDeltaOf(batch, 0),
+      maxTimestampOf(batch, 0)
+    )
     if (isPart) (this.transactions ??= new Transactions()).wrote(id, epoch, offset)
   }
 
@@ -99,11 +124,19 @@ export class PartitionState implements DerivedState {
     const { producerId, epoch, number, isCommit, coordinatorTerm } = markerOf(batch)
     const transactions = this.transactions ??= new Transactions()
     transactions.ended(producerId, epoch, offset, isCommit)
-    this.producers.end(producerId, { epoch, number, coordinatorTerm, offset }, maxTimestampOf(batch, 0), transactions.settledEnd)
+    this.producers.end(
+      producerId,
+      { epoch, number, coordinatorTerm, offset },
+      maxTimestampOf(batch, 0),
+      transactions.settledEnd
+    )
   }
 
   describeProducers (): DescribedProducer[] {
-    return this.producers.describe().map(producer => ({ ...producer, transactionStart: this.transactions?.openFrom(producer.producerId) ?? -1 }))
+    return this.producers.describe().map(producer => ({
+      ...producer,
+      transactionStart: this.transactions?.openFrom(producer.producerId) ?? -1
+    }))
   }
 
   /** The log was cut: sequences of batches that are gone must not make their repetition a duplicate. */
@@ -123,12 +156,18 @@ export class PartitionState implements DerivedState {
   }
 
   snapshot (below = Infinity): Uint8Array {
-    const [producers, starts, pending] = [this.producers.snapshot(below, this.transactions?.settledEnd), this.starts.snapshot(below), this.#pendingSnapshot(below)]
+    const [producers, starts, pending] = [
+      this.producers.snapshot(below, this.transactions?.settledEnd),
+      this.starts.snapshot(below),
+      this.#pendingSnapshot(below)
+    ]
     const snapshot: LogSnapshot = this.transactions === undefined
       ? ['partition-1', producers, starts, ...pending]
       : ['partition-2', producers, starts, this.transactions.snapshot(below === Infinity), ...pending]
     const messages = this.dedup?.snapshot(below)
-    return messages === undefined ? encode(snapshot) : encode(['partition-3', messages, encode(snapshot)] satisfies Snapshot)
+    return messages === undefined
+      ? encode(snapshot)
+      : encode(['partition-3', messages, encode(snapshot)] satisfies Snapshot)
   }
 
   #pendingSnapshot (below: number): PendingSnapshot {

@@ -39,7 +39,11 @@ export interface Ended {
   before: Ended | undefined
 }
 
-interface Floor { readonly epoch: number, readonly lastSequence: number, readonly lastOffset: number }
+interface Floor {
+  readonly epoch: number
+  readonly lastSequence: number
+  readonly lastOffset: number
+}
 
 interface Batch {
   readonly baseSequence: number
@@ -62,7 +66,8 @@ function producerBefore (producer: Producer, end: number): Producer | undefined 
 }
 
 /** The last sequence that it wrote, and where that ended; undefined: that is not known. */
-const lastOf = ({ batches, floor }: Producer): Pick<Batch, 'lastSequence' | 'lastOffset'> | undefined => batches.at(-1) ?? floor
+const lastOf = ({ batches, floor }: Producer): Pick<Batch, 'lastSequence' | 'lastOffset'> | undefined =>
+  batches.at(-1) ?? floor
 
 /** Only the newest marker below `end`, where the log is not cut, can count again. */
 function forgetSettled (producer: Producer, end: number): void {
@@ -72,7 +77,8 @@ function forgetSettled (producer: Producer, end: number): void {
   producer.settledEnd = end
 }
 
-const isLate = ({ epoch, ended }: Producer, batchEpoch: number): boolean => batchEpoch < epoch || (ended !== undefined && batchEpoch < ended.epoch)
+const isLate = ({ epoch, ended }: Producer, batchEpoch: number): boolean =>
+  batchEpoch < epoch || (ended !== undefined && batchEpoch < ended.epoch)
 
 /** Whether everything that the producer ever wrote is among what is known of it, or was forgotten before. */
 function isWhole ({ batches, floor }: Producer): boolean {
@@ -80,7 +86,8 @@ function isWhole ({ batches, floor }: Producer): boolean {
 }
 
 /** Whether a producer that was cut back to `before` goes on with a sequence that nobody knows. */
-const isLost = (producer: Producer, before: Producer | undefined): boolean => (before === undefined || lastOf(before) === undefined) && !isWhole(producer)
+const isLost = (producer: Producer, before: Producer | undefined): boolean =>
+  (before === undefined || lastOf(before) === undefined) && !isWhole(producer)
 
 const floorAt = (epoch: number, { lastSequence, lastOffset }: Batch): Floor => ({ epoch, lastSequence, lastOffset })
 
@@ -89,10 +96,10 @@ type Row = [id: number, epoch: number, lastTimestamp: number, batches: number[],
 
 /** What the log's newest state says about a batch that wants in. */
 export type SequenceCheck =
-  | { readonly kind: 'next' }
-  | { readonly kind: 'duplicate', readonly baseOffset: number, readonly lastOffset: number }
-  | { readonly kind: 'out-of-order' }
-  | { readonly kind: 'old-epoch' }
+  { readonly kind: 'next' } |
+  { readonly kind: 'duplicate', readonly baseOffset: number, readonly lastOffset: number } |
+  { readonly kind: 'out-of-order' } |
+  { readonly kind: 'old-epoch' }
 
 const next: SequenceCheck = { kind: 'next' }
 const outOfOrder: SequenceCheck = { kind: 'out-of-order' }
@@ -119,7 +126,9 @@ export class ProducerState {
     this.#isOpen = isOpen
   }
 
-  get size (): number { return this.#producers.size }
+  get size (): number {
+    return this.#producers.size
+  }
 
   /**
    * Says whether a batch is the producer's next, one that is stored already, or neither. Changes nothing.
@@ -134,7 +143,9 @@ export class ProducerState {
     const producer = this.#producers.get(producerId)
     if (producer !== undefined && isLate(producer, epoch)) return oldEpoch
     const newest = producer === undefined ? undefined : lastOf(producer)
-    if (producer === undefined || newest === undefined) return baseSequence === 0 || producerId <= this.#forgottenMax ? next : outOfOrder
+    if (producer === undefined || newest === undefined) {
+      return baseSequence === 0 || producerId <= this.#forgottenMax ? next : outOfOrder
+    }
     if (epoch > producer.epoch) return baseSequence === 0 ? next : outOfOrder
     const last = lastSequence(baseSequence, lastOffsetDelta)
     const batches = producer.batches
@@ -149,7 +160,14 @@ export class ProducerState {
   }
 
   /** Takes in a batch that stands in the log. Called for each idempotent batch, in the log's order, by leader, follower and replay alike. */
-  update (producerId: number, epoch: number, baseSequence: number, baseOffset: number, lastOffsetDelta: number, timestamp: number): void {
+  update (
+    producerId: number,
+    epoch: number,
+    baseSequence: number,
+    baseOffset: number,
+    lastOffsetDelta: number,
+    timestamp: number
+  ): void {
     const producer = this.#producers.get(producerId) ?? this.#add(producerId, epoch, timestamp)
     const newest = producer.batches.at(-1)
     if (producer.epoch !== epoch) {
@@ -158,7 +176,12 @@ export class ProducerState {
       producer.batches.length = 0
     }
     if (producer.batches.length === batchesKept) producer.floor = floorAt(epoch, producer.batches.shift()!)
-    producer.batches.push({ baseSequence, lastSequence: lastSequence(baseSequence, lastOffsetDelta), baseOffset, lastOffset: baseOffset + lastOffsetDelta })
+    producer.batches.push({
+      baseSequence,
+      lastSequence: lastSequence(baseSequence, lastOffsetDelta),
+      baseOffset,
+      lastOffset: baseOffset + lastOffsetDelta
+    })
     producer.lastTimestamp = Math.max(producer.lastTimestamp, timestamp)
   }
 
@@ -255,8 +278,16 @@ export class ProducerState {
       const { epoch, lastTimestamp, batches, floor } = before
       const last = floor === undefined ? [] : [floor.epoch, floor.lastSequence, floor.lastOffset]
       const ended: number[] = []
-      for (let one = before.ended; one !== undefined; one = one.before) ended.push(one.number, one.epoch, one.coordinatorTerm, one.offset)
-      const row = [id, epoch, lastTimestamp, batches.flatMap(b => [b.baseSequence, b.lastSequence, b.baseOffset, b.lastOffset]), last]
+      for (let one = before.ended; one !== undefined; one = one.before) {
+        ended.push(one.number, one.epoch, one.coordinatorTerm, one.offset)
+      }
+      const row = [
+        id,
+        epoch,
+        lastTimestamp,
+        batches.flatMap(b => [b.baseSequence, b.lastSequence, b.baseOffset, b.lastOffset]),
+        last
+      ]
       rows.push(ended.length === 0 ? row : [...row, ended])
     }
     return encode([forgottenMax, ...rows])
@@ -271,11 +302,24 @@ export class ProducerState {
     for (const [id, epoch, lastTimestamp, numbers, last = [], markers = []] of rows as Row[]) {
       const batches: Batch[] = []
       for (let i = 0; i + 3 < numbers.length; i += 4) {
-        batches.push({ baseSequence: numbers[i]!, lastSequence: numbers[i + 1]!, baseOffset: numbers[i + 2]!, lastOffset: numbers[i + 3]! })
+        batches.push({
+          baseSequence: numbers[i]!,
+          lastSequence: numbers[i + 1]!,
+          baseOffset: numbers[i + 2]!,
+          lastOffset: numbers[i + 3]!
+        })
       }
       const floor = last.length === 3 ? { epoch: last[0]!, lastSequence: last[1]!, lastOffset: last[2]! } : undefined
       let ended: Ended | undefined
-      for (let i = markers.length - 4; i >= 0; i -= 4) ended = { number: markers[i]!, epoch: markers[i + 1]!, coordinatorTerm: markers[i + 2]!, offset: markers[i + 3]!, before: ended }
+      for (let i = markers.length - 4; i >= 0; i -= 4) {
+        ended = {
+          number: markers[i]!,
+          epoch: markers[i + 1]!,
+          coordinatorTerm: markers[i + 2]!,
+          offset: markers[i + 3]!,
+          before: ended
+        }
+      }
       this.#producers.set(id, { epoch, lastTimestamp, batches, floor, ended, settledEnd: 0 })
     }
   }

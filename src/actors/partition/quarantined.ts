@@ -15,6 +15,8 @@ export class QuarantinedPartition implements Actor<PartitionRequest> {
   }
 
   receive (message: PartitionRequest, out: Outbox): void {
-    if ('replyTo' in message && isAnswered(message)) out.tell(message.replyTo, refusal(message, ErrorCode.KAFKA_STORAGE_ERROR))
+    if ('replyTo' in message && isAnswered(message)) {
+      out.tell(message.replyTo, refusal(message, ErrorCode.KAFKA_STORAGE_ERROR))
+    }
   }
 }

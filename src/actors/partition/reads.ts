@@ -5,7 +5,15 @@ import type { ReadPlan } from '../../log/read-plan.ts'
 import type { TimestampPlan } from '../../log/timestamp-search.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Replica } from '../../replica/replica.ts'
-import { offsetQuery, type EpochEnd, type Fetch, type ListOffset, type Fetched, type ListedOffset, type EpochEnded } from './messages.ts'
+import {
+  offsetQuery,
+  type EpochEnd,
+  type Fetch,
+  type ListOffset,
+  type Fetched,
+  type ListedOffset,
+  type EpochEnded
+} from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 
 /** Of one plan: where more begin, the plan ends. */
@@ -39,7 +47,9 @@ export class Reads {
   #stableEnd (end: Offset): Offset {
     const { transactions } = this.#state
     // Its first batch may have gone with the log's start.
-    return transactions === undefined ? end : Math.min(end, Math.max(this.#start, transactions.stableEnd(end))) as Offset
+    return transactions === undefined
+      ? end
+      : Math.min(end, Math.max(this.#start, transactions.stableEnd(end))) as Offset
   }
 
   /** Exclusive: the end of what clients wait for. Behind it stand only batches that they are not given. */
@@ -78,7 +88,9 @@ export class Reads {
     // Either a successor wrote what the client has read, and this leader has not heard of it, or it read another log of this name.
     if (lastFetchedEpoch > term) return confirmed ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.UNKNOWN_LEADER_EPOCH
     if (readable) return this.#epochProblem(leaderEpoch)
-    if (replicaOk !== true || role !== 'follower' || leader === 0 || !established) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (replicaOk !== true || role !== 'follower' || leader === 0 || !established) {
+      return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
     return this.#epochProblem(leaderEpoch)
   }
 
@@ -86,7 +98,8 @@ export class Reads {
   isBeyond (fetch: Fetch): boolean {
     const { readable, log, term } = this.#replica
     if ((fetch.lastFetchedEpoch ?? -1) > term) return this.leaderProblem(fetch.leaderEpoch) === ErrorCode.NONE
-    return fetch.offset > log.logEndOffset && readable && this.fetchProblem(fetch) === ErrorCode.NONE && this.#diverging(fetch) === null
+    return fetch.offset > log.logEndOffset && readable && this.fetchProblem(fetch) === ErrorCode.NONE &&
+      this.#diverging(fetch) === null
   }
 
   /** @param confirmed  this leads: nobody else can, or a majority has said so since the fetch came */
@@ -103,11 +116,24 @@ export class Reads {
     const beyond = readable && offset > log.logEndOffset && confirmed
     const outside = offset < logStartOffset || beyond
     // A follower may have removed what others still have. Whether it is gone is the leader's to say: some clients would begin anew at once.
-    if (errorCode === ErrorCode.NONE && diverging === null && outside) errorCode = readable ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (errorCode === ErrorCode.NONE && diverging === null && outside) {
+      errorCode = readable ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
     // Above the high watermark nothing is shown, also while a new leader does not know yet how far that is.
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
-    const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end ? this.#plan(fetch, end) ?? null : null
-    out.tell<Fetched>(replyTo, { kind: 'fetched', correlation, errorCode, highWatermark, lastStableOffset, logStartOffset, plan, diverging })
+    const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end
+      ? this.#plan(fetch, end) ?? null
+      : null
+    out.tell<Fetched>(replyTo, {
+      kind: 'fetched',
+      correlation,
+      errorCode,
+      highWatermark,
+      lastStableOffset,
+      logStartOffset,
+      plan,
+      diverging
+    })
   }
 
   #plan ({ offset, bytesMax, committedOnly }: Fetch, end: Offset): ReadPlan | undefined {
@@ -135,14 +161,23 @@ export class Reads {
     const { log, term, highWatermark, established } = this.#replica
     const answer = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
       const epoch = offset >= 0 ? Math.max(0, offset < log.logEndOffset ? log.termAt(offset as Offset) ?? 0 : term) : -1
-      out.tell<ListedOffset>(replyTo, { kind: 'listed-offset', correlation, errorCode, offset, leaderEpoch: epoch, plan })
+      out.tell<ListedOffset>(replyTo, {
+        kind: 'listed-offset',
+        correlation,
+        errorCode,
+        offset,
+        leaderEpoch: epoch,
+        plan
+      })
     }
     const errorCode = this.leaderProblem(leaderEpoch)
     if (errorCode !== ErrorCode.NONE) return answer(errorCode, -1)
     switch (timestamp) {
       case offsetQuery.earliest:
-      case offsetQuery.earliestLocal: return answer(ErrorCode.NONE, this.#start)
-      case offsetQuery.latestTiered: return answer(ErrorCode.NONE, -1)
+      case offsetQuery.earliestLocal:
+        return answer(ErrorCode.NONE, this.#start)
+      case offsetQuery.latestTiered:
+        return answer(ErrorCode.NONE, -1)
       default:
     }
     // Until the mark is known to be no older than what an earlier leader told, what lies above it may be what is asked for.
@@ -165,12 +200,22 @@ export class Reads {
   epochEnd (question: EpochEnd, out: Outbox, confirmed = false): void {
     const { replyTo, correlation, leaderEpoch, currentLeaderEpoch } = question
     const { log, term } = this.#replica
-    const errorCode = this.isUnbegun(question) && !confirmed ? ErrorCode.UNKNOWN_LEADER_EPOCH : this.leaderProblem(currentLeaderEpoch)
+    const errorCode = this.isUnbegun(question) && !confirmed
+      ? ErrorCode.UNKNOWN_LEADER_EPOCH
+      : this.leaderProblem(currentLeaderEpoch)
     let end = { term: -1, endOffset: -1 }
     if (errorCode === ErrorCode.NONE && leaderEpoch >= 0 && leaderEpoch <= term) {
       // Of an epoch before all that is left nothing lies behind the log's start: who has read up to there reads on.
-      end = leaderEpoch === term ? { term, endOffset: log.logEndOffset } : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: this.#start }
+      end = leaderEpoch === term
+        ? { term, endOffset: log.logEndOffset }
+        : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: this.#start }
     }
-    out.tell<EpochEnded>(replyTo, { kind: 'epoch-ended', correlation, errorCode, leaderEpoch: end.term, endOffset: end.endOffset })
+    out.tell<EpochEnded>(replyTo, {
+      kind: 'epoch-ended',
+      correlation,
+      errorCode,
+      leaderEpoch: end.term,
+      endOffset: end.endOffset
+    })
   }
 }

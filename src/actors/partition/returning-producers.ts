@@ -27,7 +27,9 @@ export class ReturningProducers {
     this.#idEnd = idEnd
   }
 
-  has (producerId: number): boolean { return producerId < this.#idEnd }
+  has (producerId: number): boolean {
+    return producerId < this.#idEnd
+  }
 
   /** Returns whether the batch is the retry of the earliest one that the producer has sent. Otherwise it is noted. */
   accepts (producerId: number, baseSequence: number): boolean {
@@ -39,7 +41,11 @@ export class ReturningProducers {
   }
 
   /** A batch of the producer was refused for another reason than its sequence: it may have been an earlier one. */
-  forget (producerId: number): void { this.#lowest.delete(producerId) }
+  forget (producerId: number): void {
+    this.#lowest.delete(producerId)
+  }
 
-  deposed (): void { this.#lowest.clear() }
+  deposed (): void {
+    this.#lowest.clear()
+  }
 }

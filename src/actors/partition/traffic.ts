@@ -51,7 +51,8 @@ export class Traffic {
       if (this.#counts[thread]! > this.#counts[busiest]!) busiest = thread
     }
     const seconds = (now - this.#windowStart) / 1000
-    const wins = busiest !== this.#own && this.#counts[busiest]! >= shareMin * this.#total && this.#total >= requestsPerSecondMin * seconds
+    const wins = busiest !== this.#own && this.#counts[busiest]! >= shareMin * this.#total &&
+      this.#total >= requestsPerSecondMin * seconds
     this.#counts.fill(0)
     this.#total = 0
     this.#windowStart = now

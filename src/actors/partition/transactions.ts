@@ -32,7 +32,13 @@ interface Transaction {
 /** So many more than are left each time are no reason to look which can be forgotten. */
 const packedMin = 64
 
-export type TransactionsSnapshot = readonly [settledEnd: number, transactions: readonly number[], aborted: readonly number[], filedEnd: number, filed: readonly number[]]
+export type TransactionsSnapshot = readonly [
+  settledEnd: number,
+  transactions: readonly number[],
+  aborted: readonly number[],
+  filedEnd: number,
+  filed: readonly number[]
+]
 
 export class Transactions {
   /** By their first offset. Those before {@link #front} are settled. */
@@ -51,9 +57,15 @@ export class Transactions {
   #settledEnd = 0
 
   /** Exclusive: markers below count for good. */
-  get settledEnd (): number { return this.#settledEnd }
-  get openCount (): number { return this.#open.size }
-  get abortedCount (): number { return this.#aborted.count }
+  get settledEnd (): number {
+    return this.#settledEnd
+  }
+  get openCount (): number {
+    return this.#open.size
+  }
+  get abortedCount (): number {
+    return this.#aborted.count
+  }
 
   /** The first offset of what the producer has open; undefined: nothing. */
   openFrom (producerId: number): number | undefined {
@@ -88,13 +100,22 @@ export class Transactions {
 
   /** Returns the producers whose transactions began under an earlier leader, and whose coordinators have not answered. */
   inherited (): number[] {
-    return this.#open.values().filter(({ number }) => number === undefined).map(({ producerId }) => producerId).toArray()
+    return this.#open.values().filter(({ number }) => number === undefined).map(({ producerId }) => producerId)
+      .toArray()
   }
 
   /** A batch of a transaction stands in the log. */
   wrote (producerId: number, epoch: number, offset: number): void {
     if (this.#open.has(producerId)) return
-    const transaction = { producerId, epoch, first: offset, number: undefined, seenMs: undefined, marker: Infinity, isCommit: false }
+    const transaction = {
+      producerId,
+      epoch,
+      first: offset,
+      number: undefined,
+      seenMs: undefined,
+      marker: Infinity,
+      isCommit: false
+    }
     this.#transactions.push(transaction)
     this.#open.set(producerId, transaction)
   }
@@ -143,7 +164,11 @@ export class Transactions {
    * See {@link AbortedRanges.touching}. Without `ranges` the file beside the segment that has `start` says what they are.
    * @param end  exclusive, at most the stable end
    */
-  abortedIn (start: number, end: number, max: number): { readonly ranges: readonly AbortedRange[] | null, readonly end: number } {
+  abortedIn (
+    start: number,
+    end: number,
+    max: number
+  ): { readonly ranges: readonly AbortedRange[] | null, readonly end: number } {
     return this.#isFiled(start) ? { ranges: null, end } : this.#aborted.touching(start, end, max)
   }
 
@@ -154,7 +179,9 @@ export class Transactions {
   }
 
   /** Exclusive: what was aborted in the segments below is in their files. */
-  get filedEnd (): number { return this.#filedEnd }
+  get filedEnd (): number {
+    return this.#filedEnd
+  }
 
   /** What was aborted in the next closed segment is in its file, durably; or nothing was. @param end  at most the stable end */
   filed (base: number, end: number, hasFile: boolean): void {
@@ -187,7 +214,9 @@ export class Transactions {
     if (!isWhole) return [0, [], [], 0, []]
     return [
       this.#settledEnd,
-      this.#transactions.filter(({ marker }) => marker >= this.#settledEnd).flatMap(({ producerId, epoch, first, marker, isCommit }) => [producerId, epoch, first, marker === Infinity ? -1 : marker, Number(isCommit)]),
+      this.#transactions.filter(({ marker }) => marker >= this.#settledEnd).flatMap((
+        { producerId, epoch, first, marker, isCommit }
+      ) => [producerId, epoch, first, marker === Infinity ? -1 : marker, Number(isCommit)]),
       this.#aborted.toNumbers(),
       this.#filedEnd,
       this.#filed
@@ -198,8 +227,22 @@ export class Transactions {
     const restored = new Transactions()
     restored.#settledEnd = settledEnd
     for (let i = 0; i < transactions.length; i += 5) {
-      const [producerId, epoch, first, marker, isCommit] = transactions.slice(i, i + 5) as [number, number, number, number, number]
-      const transaction = { producerId, epoch, first, number: undefined, seenMs: undefined, marker: marker === -1 ? Infinity : marker, isCommit: isCommit === 1 }
+      const [producerId, epoch, first, marker, isCommit] = transactions.slice(i, i + 5) as [
+        number,
+        number,
+        number,
+        number,
+        number
+      ]
+      const transaction = {
+        producerId,
+        epoch,
+        first,
+        number: undefined,
+        seenMs: undefined,
+        marker: marker === -1 ? Infinity : marker,
+        isCommit: isCommit === 1
+      }
       restored.#transactions.push(transaction)
       if (marker === -1) restored.#open.set(producerId, transaction)
       else if (marker >= settledEnd) restored.#ended.push(transaction)

@@ -30,8 +30,12 @@ const producerIdleMsMax = 24 * 3600 * 1000
 /** A producer that writes old timestamps is kept for one or two such periods: longer than clients retry by default. */
 const retryPeriodMs = 10 * 60_000
 
-interface UpkeepDue extends Message { readonly kind: 'upkeep' }
-interface RetentionCheck extends Message { readonly kind: 'retention-check' }
+interface UpkeepDue extends Message {
+  readonly kind: 'upkeep'
+}
+interface RetentionCheck extends Message {
+  readonly kind: 'retention-check'
+}
 export type UpkeepMessage = UpkeepDue | RetentionCheck
 const upkeepDue: UpkeepDue = { kind: 'upkeep' }
 const retentionCheck: RetentionCheck = { kind: 'retention-check' }
@@ -47,7 +51,10 @@ export interface UpkeepOptions {
   readonly wallMs: (now: number) => number
 }
 
-interface Snapshot { readonly offset: Offset, readonly bytes: Uint8Array }
+interface Snapshot {
+  readonly offset: Offset
+  readonly bytes: Uint8Array
+}
 
 export class Upkeep {
   readonly #options: UpkeepOptions
@@ -187,7 +194,8 @@ export class Upkeep {
   /** What the snapshot stands for is durable, and will not be cut. */
   get #canSaveSnapshot (): boolean {
     const { log, highWatermark } = this.#replica
-    return this.#snapshot !== undefined && this.#snapshot.offset <= log.durableEndOffset && this.#snapshot.offset <= highWatermark
+    return this.#snapshot !== undefined && this.#snapshot.offset <= log.durableEndOffset &&
+      this.#snapshot.offset <= highWatermark
   }
 
   /** The snapshot, once it can be saved; a restart reads only what was appended behind it. */

@@ -14,7 +14,9 @@ export class WaitingAppends {
   #head = 0
   #count = 0
 
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
 
   push (end: Offset, baseOffset: number, replyTo: ActorId, correlation: number, duplicateCount = 0): void {
     if (this.#count === this.#ends.length) this.#grow()
@@ -28,13 +30,21 @@ export class WaitingAppends {
   }
 
   /** Hands every append that ends at or below `end` to `answer`, and forgets it. */
-  take (end: number, answer: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void): void {
+  take (
+    end: number,
+    answer: (replyTo: ActorId, correlation: number, baseOffset: number, duplicateCount: number) => void
+  ): void {
     const mask = this.#ends.length - 1
     while (this.#count > 0 && this.#ends[this.#head]! <= end) {
       const slot = this.#head
       this.#head = (slot + 1) & mask
       this.#count--
-      answer(this.#replyTos[slot]! as ActorId, this.#correlations[slot]!, this.#baseOffsets[slot]!, this.#duplicateCounts[slot]!)
+      answer(
+        this.#replyTos[slot]! as ActorId,
+        this.#correlations[slot]!,
+        this.#baseOffsets[slot]!,
+        this.#duplicateCounts[slot]!
+      )
     }
   }
 

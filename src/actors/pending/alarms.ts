@@ -103,7 +103,9 @@ export class Alarms {
     return true
   }
 
-  get isWatching (): boolean { return this.#watch !== 0 }
+  get isWatching (): boolean {
+    return this.#watch !== 0
+  }
 
   #add (item: number, due: number): void {
     this.#items.push(item)

@@ -15,9 +15,13 @@ const nobody: RowFree[] = []
 export class BusyRows {
   readonly #rows = new NumberMap<RowFree[]>()
 
-  get count (): number { return this.#rows.size }
+  get count (): number {
+    return this.#rows.size
+  }
 
-  has (row: number): boolean { return this.#rows.get(row) !== undefined }
+  has (row: number): boolean {
+    return this.#rows.get(row) !== undefined
+  }
 
   /** The first entry that is folded frees the row, so a second one would free it while it is picked again. */
   add (row: number): void {

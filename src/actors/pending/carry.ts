@@ -45,10 +45,18 @@ interface Round {
   /** The first number of a row that was not looked at. */
   next: number
 }
-interface Batch extends RowBodies { bytes: number }
+interface Batch extends RowBodies {
+  bytes: number
+}
 
-export interface PendingCarryRead extends Message { readonly kind: 'pending-carry-read', readonly carried: Batch }
-export interface PendingCarryStep extends Message { readonly kind: 'pending-carry-step', readonly round: Round }
+export interface PendingCarryRead extends Message {
+  readonly kind: 'pending-carry-read'
+  readonly carried: Batch
+}
+export interface PendingCarryStep extends Message {
+  readonly kind: 'pending-carry-step'
+  readonly round: Round
+}
 export type CarryMessage = PendingCarryRead | PendingCarryStep
 
 export interface CarryOptions {
@@ -83,7 +91,9 @@ export class Carry {
     this.#room = room
   }
 
-  get isRunning (): boolean { return this.#round !== undefined }
+  get isRunning (): boolean {
+    return this.#round !== undefined
+  }
 
   /** Begins a round if there is reason to. Call it now and then. */
   look (store: PendingStore, out: Outbox): void {

@@ -38,12 +38,24 @@ const retryMs = 1000
 /** While memory or the measurement of the disk allows no more. */
 const waitMs = 5
 
-interface Delivery extends RowBodies { bytes: number, isRead: boolean }
+interface Delivery extends RowBodies {
+  bytes: number
+  isRead: boolean
+}
 
-export interface PendingBodiesRead extends Message { readonly kind: 'pending-bodies-read', readonly delivery: Delivery }
+export interface PendingBodiesRead extends Message {
+  readonly kind: 'pending-bodies-read'
+  readonly delivery: Delivery
+}
 /** Deliveries may go on: a turn has had its share of them, or they waited for memory or a measurement of the disk. */
-export interface PendingDeliver extends Message { readonly kind: 'pending-deliver' }
-export interface PendingRetry extends Message { readonly kind: 'pending-retry', readonly rows: readonly number[], readonly term: number }
+export interface PendingDeliver extends Message {
+  readonly kind: 'pending-deliver'
+}
+export interface PendingRetry extends Message {
+  readonly kind: 'pending-retry'
+  readonly rows: readonly number[]
+  readonly term: number
+}
 
 export interface DeliveriesOptions {
   readonly metrics: PendingMetrics
@@ -85,14 +97,20 @@ export class Deliveries {
     this.#busy = busy
   }
 
-  get isBusy (): boolean { return this.#due.count + this.#committed.length + this.#open.length > 0 }
-  get hasCommits (): boolean { return this.#committed.length > 0 }
+  get isBusy (): boolean {
+    return this.#due.count + this.#committed.length + this.#open.length > 0
+  }
+  get hasCommits (): boolean {
+    return this.#committed.length > 0
+  }
 
   /** Takes in rows that may be due: the numbers may be those of others by now, and come twice. */
   due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
     for (const row of rows) {
       const due = table.due(row)
-      if (table.state(row) === RowState.waiting && due <= nowMs) this.#due.push({ row, due, priority: table.rare(row).priority, id: table.id(row) })
+      if (table.state(row) === RowState.waiting && due <= nowMs) {
+        this.#due.push({ row, due, priority: table.rare(row).priority, id: table.id(row) })
+      }
     }
   }
 
@@ -222,7 +240,10 @@ export class Deliveries {
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
     const batch = frameRecords(this.#messages, at, count, wallMs)
-    this.#replica.append(this.#entries.frame(joinedFlag, { type: ControlType.deliver, offsets: 1, timestampMs: wallMs }), out)
+    this.#replica.append(
+      this.#entries.frame(joinedFlag, { type: ControlType.deliver, offsets: 1, timestampMs: wallMs }),
+      out
+    )
     this.#state.remember(batch, this.#replica.append(batch, out) - count)
     // Memory for larger ones is given back.
     if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)

@@ -6,17 +6,37 @@ import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingMessage } from '../partition/messages.ts'
 
-const statusOf: Readonly<Record<number, PendingStatus>> = { [RowState.waiting]: PendingStatus.waiting, [RowState.prepared]: PendingStatus.prepared, [RowState.inDoubt]: PendingStatus.inDoubt }
+const statusOf: Readonly<Record<number, PendingStatus>> = {
+  [RowState.waiting]: PendingStatus.waiting,
+  [RowState.prepared]: PendingStatus.prepared,
+  [RowState.inDoubt]: PendingStatus.inDoubt
+}
 
 export function describeRow (row: number, { rows }: PendingStore): PendingMessage {
   const { ownId, attempts } = rows.rare(row)
   return {
-    errorCode: ErrorCode.NONE, offset: rows.id(row), ownId: ownId === '' ? null : ownId, state: statusOf[rows.state(row)]!, dueMs: rows.due(row), attempts, bytes: rows.bodyBytes(row) - bodyHeadBytes, deliveredOffset: -1
+    errorCode: ErrorCode.NONE,
+    offset: rows.id(row),
+    ownId: ownId === '' ? null : ownId,
+    state: statusOf[rows.state(row)]!,
+    dueMs: rows.due(row),
+    attempts,
+    bytes: rows.bodyBytes(row) - bodyHeadBytes,
+    deliveredOffset: -1
   }
 }
 
 /** A message that is not here, and how it ended if that is remembered. */
 export function describeGone (offset: number, ownId: string | null, { outcomes }: PendingStore): PendingMessage {
   const state = (outcomes.of(offset) ?? PendingStatus.unknown) as PendingStatus
-  return { errorCode: ErrorCode.NONE, offset, ownId, state, dueMs: -1, attempts: 0, bytes: 0, deliveredOffset: outcomes.offsetOf(offset) }
+  return {
+    errorCode: ErrorCode.NONE,
+    offset,
+    ownId,
+    state,
+    dueMs: -1,
+    attempts: 0,
+    bytes: 0,
+    deliveredOffset: outcomes.offsetOf(offset)
+  }
 }

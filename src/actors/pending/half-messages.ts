@@ -19,7 +19,13 @@ import type { PendingStore } from '../../pending/store.ts'
 import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { refusal, type HalfPoll, type HalfPolled, type HalfPollEnd, type PendingMessage } from '../partition/messages.ts'
+import {
+  refusal,
+  type HalfPoll,
+  type HalfPolled,
+  type HalfPollEnd,
+  type PendingMessage
+} from '../partition/messages.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { PendingRetry } from './deliveries.ts'
 import { describeRow } from './describe-row.ts'
@@ -35,10 +41,19 @@ const checkedBytesMax = 1 << 20
 const retryMs = 1000
 
 /** Producers that wait, or messages that are due while nobody does. */
-interface Group { readonly name: string, readonly polls: HalfPoll[], readonly due: Set<number> }
-interface Check extends RowBodies { readonly poll: HalfPoll }
+interface Group {
+  readonly name: string
+  readonly polls: HalfPoll[]
+  readonly due: Set<number>
+}
+interface Check extends RowBodies {
+  readonly poll: HalfPoll
+}
 
-export interface HalfBodiesRead extends Message { readonly kind: 'half-bodies-read', readonly check: Check }
+export interface HalfBodiesRead extends Message {
+  readonly kind: 'half-bodies-read'
+  readonly check: Check
+}
 
 export interface HalfLimits {
   /** After which a message is handed out again. */
@@ -152,7 +167,9 @@ export class HalfMessages {
 
   /** The lead is lost, or the log was cut. */
   stop (out: Outbox): void {
-    const polls = [...this.#groups.values()].flatMap(({ polls }) => polls).concat(Array.from(this.#checks, ({ poll }) => poll))
+    const polls = [...this.#groups.values()].flatMap(({ polls }) => polls).concat(
+      Array.from(this.#checks, ({ poll }) => poll)
+    )
     this.#groups.clear()
     this.#due.clear()
     this.#checks.clear()
@@ -215,7 +232,13 @@ export class HalfMessages {
 
   #answer (poll: HalfPoll, messages: readonly PendingMessage[], records: Uint8Array, out: Outbox): void {
     this.#polls--
-    out.tell<HalfPolled>(poll.replyTo, { kind: 'half-polled', correlation: poll.correlation, errorCode: ErrorCode.NONE, messages, records })
+    out.tell<HalfPolled>(poll.replyTo, {
+      kind: 'half-polled',
+      correlation: poll.correlation,
+      errorCode: ErrorCode.NONE,
+      messages,
+      records
+    })
   }
 
   #tryAgain (rows: readonly number[], out: Outbox): void {

@@ -16,7 +16,15 @@ import { HalfTerms } from '../../pending/half-terms.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import { ControlType } from '../../record/control-types.ts'
-import { baseSequenceOf, batchHeaderBytes, codecOf, isTransactional, lastOffsetDeltaOf, producerEpochOf, producerIdOf } from '../../record/record-batch.ts'
+import {
+  baseSequenceOf,
+  batchHeaderBytes,
+  codecOf,
+  isTransactional,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf
+} from '../../record/record-batch.ts'
 import { RecordError } from '../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -48,11 +56,21 @@ export interface Taken {
 }
 
 /** A batch whose rows the store has not taken in yet. */
-interface UnderWay { readonly end: number, readonly rows: number, readonly ownIds: readonly string[] }
+interface UnderWay {
+  readonly end: number
+  readonly rows: number
+  readonly ownIds: readonly string[]
+}
 
 const noLimits = { delayMsMax: Infinity }
 
-const refused = (errorCode: ErrorCode, problem: DelayProblem = DelayProblem.none, badRecord = -1): Taken => ({ errorCode, problem, badRecord, baseOffset: -1 as Offset, endOffset: -1 as Offset })
+const refused = (errorCode: ErrorCode, problem: DelayProblem = DelayProblem.none, badRecord = -1): Taken => ({
+  errorCode,
+  problem,
+  badRecord,
+  baseOffset: -1 as Offset,
+  endOffset: -1 as Offset
+})
 
 export class Intake {
   readonly #replica: PendingReplica
@@ -81,7 +99,15 @@ export class Intake {
    * @param isReady   the store has taken in all that stood in the log when this replica began to lead
    * @returns undefined: nothing in it is delayed, and nothing was done
    */
-  take (records: Uint8Array, prepares: boolean, limits: IntakeLimits, store: PendingStore | undefined, isReady: boolean, nowMs: number, out: Outbox): Taken | undefined {
+  take (
+    records: Uint8Array,
+    prepares: boolean,
+    limits: IntakeLimits,
+    store: PendingStore | undefined,
+    isReady: boolean,
+    nowMs: number,
+    out: Outbox
+  ): Taken | undefined {
     try {
       return this.#take(records, prepares, limits, store, isReady, nowMs, out)
     } catch (error) {
@@ -91,25 +117,52 @@ export class Intake {
     }
   }
 
-  #take (records: Uint8Array, prepares: boolean, limits: IntakeLimits, store: PendingStore | undefined, isReady: boolean, nowMs: number, out: Outbox): Taken | undefined {
+  #take (
+    records: Uint8Array,
+    prepares: boolean,
+    limits: IntakeLimits,
+    store: PendingStore | undefined,
+    isReady: boolean,
+    nowMs: number,
+    out: Outbox
+  ): Taken | undefined {
     const codec = codecOf(records, 0)
-    const payload = codec === Codec.none ? records.subarray(batchHeaderBytes) : decompress(codec, records.subarray(batchHeaderBytes), unpackedBytesMax)
+    const payload = codec === Codec.none
+      ? records.subarray(batchHeaderBytes)
+      : decompress(codec, records.subarray(batchHeaderBytes), unpackedBytesMax)
     if (!prepares && !mayDelay(payload)) return undefined
     const batch = this.#batch
-    const problem = prepares ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs)) : batch.split(records, payload, nowMs, limits)
+    const problem = prepares
+      ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs))
+      : batch.split(records, payload, nowMs, limits)
     if (problem !== DelayProblem.none) return refused(delayErrorCode(problem), problem, batch.badRecord)
     if (batch.delayed === 0) return undefined
-    if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) return refused(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
+    if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) {
+      return refused(ErrorCode.MESSAGE_TOO_LARGE, DelayProblem.tooLarge)
+    }
     this.#settle(store)
-    if ((store?.rows.count ?? 0) + this.#rows + batch.delayed > limits.pendingRowsMax) return refused(ErrorCode.POLICY_VIOLATION, DelayProblem.tooMany)
+    if ((store?.rows.count ?? 0) + this.#rows + batch.delayed > limits.pendingRowsMax) {
+      return refused(ErrorCode.POLICY_VIOLATION, DelayProblem.tooMany)
+    }
     if (batch.ownIds.length > 0) {
       // The log of an earlier leader may tell in a moment whether they are free: the client asks again.
       if (!isReady) return refused(ErrorCode.LEADER_NOT_AVAILABLE)
       const seen = new Set<string>()
-      const taken = batch.ownIds.findIndex(id => seen.size === seen.add(id).size || this.#ownIds.has(id) || (store !== undefined && store.rows.findOwn(id) !== -1))
+      const taken = batch.ownIds.findIndex(id =>
+        seen.size === seen.add(id).size || this.#ownIds.has(id) ||
+        (store !== undefined && store.rows.findOwn(id) !== -1)
+      )
       // Who does the work of an aborted transaction again may come before the store has heard of the abort: the client asks again.
-      if (taken >= 0 && isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) return refused(ErrorCode.LEADER_NOT_AVAILABLE)
-      if (taken >= 0) return refused(ErrorCode.DUPLICATE_RESOURCE, prepares ? DelayProblem.transactionTaken : DelayProblem.ownIdTaken, batch.ownIdRecords[taken])
+      if (taken >= 0 && isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
+        return refused(ErrorCode.LEADER_NOT_AVAILABLE)
+      }
+      if (taken >= 0) {
+        return refused(
+          ErrorCode.DUPLICATE_RESOURCE,
+          prepares ? DelayProblem.transactionTaken : DelayProblem.ownIdTaken,
+          batch.ownIdRecords[taken]
+        )
+      }
     }
     return this.#append(records, nowMs, out)
   }
@@ -135,8 +188,15 @@ export class Intake {
     const flags = isTransactional(records, 0) ? transactionFlag : 0
     let endOffset: Offset
     if (rest === undefined) {
-      const producer = { id: producerIdOf(records, 0), epoch: producerEpochOf(records, 0), baseSequence: baseSequenceOf(records, 0) }
-      endOffset = this.#replica.append(this.#entries.frame(flags, { type, offsets: lastOffsetDeltaOf(records, 0) + 1, timestampMs, producer }), out)
+      const producer = {
+        id: producerIdOf(records, 0),
+        epoch: producerEpochOf(records, 0),
+        baseSequence: baseSequenceOf(records, 0)
+      }
+      endOffset = this.#replica.append(
+        this.#entries.frame(flags, { type, offsets: lastOffsetDeltaOf(records, 0) + 1, timestampMs, producer }),
+        out
+      )
     } else {
       this.#replica.append(this.#entries.frame(flags | joinedFlag, { type, offsets: 1, timestampMs }), out)
       endOffset = this.#replica.append(rest, out)
@@ -145,7 +205,13 @@ export class Intake {
     this.#underWay.push({ end: endOffset, rows: delayed, ownIds })
     this.#rows += delayed
     for (const id of ownIds) this.#ownIds.add(id)
-    return { errorCode: ErrorCode.NONE, problem: DelayProblem.none, badRecord: -1, baseOffset: rest === undefined ? putOffset : putOffset + 1 as Offset, endOffset }
+    return {
+      errorCode: ErrorCode.NONE,
+      problem: DelayProblem.none,
+      badRecord: -1,
+      baseOffset: rest === undefined ? putOffset : putOffset + 1 as Offset,
+      endOffset
+    }
   }
 
   /** Forgets batches that the store has taken in: their rows are there now. */

@@ -8,7 +8,10 @@ import type { PendingLog } from './ports.ts'
 import type { PendingReads } from './reads.ts'
 
 /** Files before `from` are not needed once the log is synced up to `end`. */
-interface Release { readonly from: number, readonly end: number }
+interface Release {
+  readonly from: number
+  readonly end: number
+}
 
 export class KeptFiles {
   readonly #log: PendingLog
@@ -28,7 +31,9 @@ export class KeptFiles {
   }
 
   /** A file could go if the log were synced. With `log.flush: os` nothing else would sync it before the next roll. */
-  get needsSync (): boolean { return this.#waiting !== undefined }
+  get needsSync (): boolean {
+    return this.#waiting !== undefined
+  }
 
   /** Whether {@link release} may find something new. */
   isOutdated (store: PendingStore): boolean {

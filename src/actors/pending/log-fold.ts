@@ -14,7 +14,14 @@ import { FreshEntries } from '../../pending/fresh-entries.ts'
 import { RowsReader, RowsWriter } from '../../pending/rows-file.ts'
 import { type RowMover, shrinkLimits } from '../../pending/rows.ts'
 import { PendingStore } from '../../pending/store.ts'
-import { baseOffsetOf, batchBytesOf, BatchFault, isControl, nextOffsetOf, validateStoredBatch } from '../../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  BatchFault,
+  isControl,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../../record/record-batch.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'
@@ -39,7 +46,9 @@ export interface PendingLogRead extends Message {
   readonly position: number
 }
 
-export interface PendingReadAgain extends Message { readonly kind: 'pending-read-again' }
+export interface PendingReadAgain extends Message {
+  readonly kind: 'pending-read-again'
+}
 export interface PendingRowsRead extends Message {
   readonly kind: 'pending-rows-read'
   /** The newest file of rows, of which some may have been taken in; undefined: there is none. */
@@ -47,7 +56,10 @@ export interface PendingRowsRead extends Message {
   /** Exclusive: it tells of the log up to here. */
   readonly end: number
 }
-export interface PendingRowsStep extends Message { readonly kind: 'pending-rows-step', readonly writer: RowsWriter }
+export interface PendingRowsStep extends Message {
+  readonly kind: 'pending-rows-step'
+  readonly writer: RowsWriter
+}
 export type FoldMessage = PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
 
 export class LogFold {
@@ -90,7 +102,8 @@ export class LogFold {
     }
     out.effect({
       run: post => {
-        const done = (from?: Uint8Array, end = 0): void => post<PendingRowsRead>({ kind: 'pending-rows-read', from, end })
+        const done = (from?: Uint8Array, end = 0): void =>
+          post<PendingRowsRead>({ kind: 'pending-rows-read', from, end })
         replica.log.newestRows().then(rows => done(rows?.bytes, rows?.offset), () => done())
       }
     })
@@ -106,7 +119,10 @@ export class LogFold {
     if (this.#isLoading) return
     const { log, highWatermark } = this.#replica
     const end = Math.min(highWatermark, log.durableEndOffset) as Offset
-    if (this.#writer === undefined && this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)) this.#write(this.#writer = new RowsWriter(this.store), out)
+    if (
+      this.#writer === undefined &&
+      this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)
+    ) this.#write(this.#writer = new RowsWriter(this.store), out)
     while (this.store.end < end && this.#plan === undefined && !this.#waits) {
       if (this.#fresh.fold(this.store, end)) continue
       const plan = log.readStored(this.store.end as Offset, readBytes, this.#fresh.readEnd(this.store.end, end))
@@ -118,10 +134,17 @@ export class LogFold {
 
   received (message: FoldMessage, out: Outbox): void {
     switch (message.kind) {
-      case 'pending-read-again': this.#waits = false; break
-      case 'pending-rows-read': this.#load(message, out); break
-      case 'pending-rows-step': this.#write(message.writer, out); break
-      case 'pending-log-read': if (message.plan === this.#plan) this.#taken(message, out)
+      case 'pending-read-again':
+        this.#waits = false
+        break
+      case 'pending-rows-read':
+        this.#load(message, out)
+        break
+      case 'pending-rows-step':
+        this.#write(message.writer, out)
+        break
+      case 'pending-log-read':
+        if (message.plan === this.#plan) this.#taken(message, out)
     }
     this.advance(out)
   }
@@ -216,7 +239,12 @@ export class LogFold {
   #read (plan: ReadPlan, out: Outbox): void {
     this.#plan = plan
     out.effect({
-      run: post => this.#reads.batches(plan, readBytes, (batches, position) => post<PendingLogRead>({ kind: 'pending-log-read', plan, batches, position }))
+      run: post =>
+        this.#reads.batches(
+          plan,
+          readBytes,
+          (batches, position) => post<PendingLogRead>({ kind: 'pending-log-read', plan, batches, position })
+        )
     })
   }
 }
@@ -225,7 +253,10 @@ export class LogFold {
 function areSound (batches: Uint8Array): boolean {
   let next = baseOffsetOf(batches, 0)
   for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
-    if (baseOffsetOf(batches, at) !== next || (isControl(batches, at) && validateStoredBatch(batches, at, batches.length) !== BatchFault.none)) return false
+    if (
+      baseOffsetOf(batches, at) !== next ||
+      (isControl(batches, at) && validateStoredBatch(batches, at, batches.length) !== BatchFault.none)
+    ) return false
     next = nextOffsetOf(batches, at)
   }
   return true

@@ -18,7 +18,13 @@ import { RowState } from '../../pending/rows.ts'
 import { PendingStore, type RowsWatcher } from '../../pending/store.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
-import { refusal, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../partition/messages.ts'
+import {
+  refusal,
+  type HalfPoll,
+  type HalfPollEnd,
+  type PendingRequest,
+  type PendingTotals
+} from '../partition/messages.ts'
 import type { DateDoubt, WheelDue } from '../timing-wheel/messages.ts'
 import type { JobCounts } from '../jobs/tubes.ts'
 import { isJobEvent, type JobEvent, JobQueue, type JobSettings } from '../jobs/job-queue.ts'
@@ -26,7 +32,13 @@ import { refuse, type JobMessage } from '../jobs/messages.ts'
 import { Alarms } from './alarms.ts'
 import { BusyRows } from './busy-rows.ts'
 import { Carry, type CarryMessage } from './carry.ts'
-import { Deliveries, type DeliveriesOptions, type PendingDeliver, type PendingBodiesRead, type PendingRetry } from './deliveries.ts'
+import {
+  Deliveries,
+  type DeliveriesOptions,
+  type PendingDeliver,
+  type PendingBodiesRead,
+  type PendingRetry
+} from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import { KeptFiles } from './kept-files.ts'
@@ -35,8 +47,20 @@ import { Questions } from './questions.ts'
 import { Room, type RoomMessage } from './room.ts'
 
 /** Something is left that could not be done before: the wheel did not listen, or there were too many questions for one turn. */
-export interface PendingAgain extends Message { readonly kind: 'pending-again' }
-export type PendingEvent = JobEvent | FoldMessage | CarryMessage | RoomMessage | PendingBodiesRead | PendingRetry | PendingDeliver | PendingAgain | HalfBodiesRead | WheelDue
+export interface PendingAgain extends Message {
+  readonly kind: 'pending-again'
+}
+export type PendingEvent =
+  JobEvent |
+  FoldMessage |
+  CarryMessage |
+  RoomMessage |
+  PendingBodiesRead |
+  PendingRetry |
+  PendingDeliver |
+  PendingAgain |
+  HalfBodiesRead |
+  WheelDue
 
 /** A wheel that crashed is back by then. */
 const wheelRestartMs = 1000
@@ -55,9 +79,9 @@ export interface PendingSize {
 export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0 }
 
 export interface PendingMetrics {
-  delivered (lateMs: number): void
-  cancelled (): void
-  undelivered (count: number): void
+  delivered(lateMs: number): void
+  cancelled(): void
+  undelivered(count: number): void
 }
 
 export interface PendingOptions extends DeliveriesOptions, JobSettings {
@@ -124,18 +148,27 @@ export class Pending implements RowsWatcher {
     })
   }
 
-  get store (): PendingStore | undefined { return this.#fold?.store }
+  get store (): PendingStore | undefined {
+    return this.#fold?.store
+  }
   /** As leader; on followers nothing counts. */
   get size (): PendingSize {
     const { log } = this.#replica
     if (!this.#isReady || this.#jobs !== undefined) return nothingPending
     const { rows } = this.store!
     const { count: messages, bytes } = rows
-    return { messages, inDoubt: rows.countIn(RowState.inDoubt), bytes, keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0) }
+    return {
+      messages,
+      inDoubt: rows.countIn(RowState.inDoubt),
+      bytes,
+      keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
+    }
   }
 
   /** As leader; undefined: it leads no jobs. */
-  get jobCounts (): JobCounts | undefined { return this.#isReady ? this.#jobs?.counts : undefined }
+  get jobCounts (): JobCounts | undefined {
+    return this.#isReady ? this.#jobs?.counts : undefined
+  }
 
   /** Of messages that are pending, behind the log's start. */
   get hiddenBytes (): number {
@@ -144,11 +177,17 @@ export class Pending implements RowsWatcher {
   }
 
   /** Messages are due, on their way to their topic, or being carried. */
-  get isDelivering (): boolean { return this.#deliveries.isBusy || this.#carry.isRunning || this.#busy.count > 0 }
+  get isDelivering (): boolean {
+    return this.#deliveries.isBusy || this.#carry.isRunning || this.#busy.count > 0
+  }
   /** See {@link KeptFiles.needsSync}. */
-  get needsSync (): boolean { return this.#keptFiles.needsSync }
+  get needsSync (): boolean {
+    return this.#keptFiles.needsSync
+  }
   /** Retention must not wait for its next check: jobs have no consumers, or the disk is nearly full. */
-  get needsPromptRetention (): boolean { return this.#jobs !== undefined || this.#room.isShort }
+  get needsPromptRetention (): boolean {
+    return this.#jobs !== undefined || this.#room.isShort
+  }
   /** {@link releaseFiles} has something to do. */
   get needsUpkeep (): boolean {
     const { store } = this
@@ -156,12 +195,20 @@ export class Pending implements RowsWatcher {
   }
 
   /** The disk has too little room for more messages: what is pending needs it. */
-  get isShortOfRoom (): boolean { return this.#room.isShort }
+  get isShortOfRoom (): boolean {
+    return this.#room.isShort
+  }
   /** What became due meanwhile would be late by as long as a move takes. */
-  get mustStay (): boolean { return this.store !== undefined && this.store.rows.count > 0 }
+  get mustStay (): boolean {
+    return this.store !== undefined && this.store.rows.count > 0
+  }
   /** Whether somebody waits for an answer. */
-  get isIdle (): boolean { return this.#questions.count === 0 && this.#jobs?.isIdle !== false }
-  get hasUnrepeatable (): boolean { return this.#jobs?.hasUnrepeatable === true }
+  get isIdle (): boolean {
+    return this.#questions.count === 0 && this.#jobs?.isIdle !== false
+  }
+  get hasUnrepeatable (): boolean {
+    return this.#jobs?.hasUnrepeatable === true
+  }
 
   /** See {@link Intake.take}. */
   take (records: Uint8Array, prepares: boolean, limits: IntakeLimits, now: number, out: Outbox): Taken | undefined {
@@ -176,17 +223,19 @@ export class Pending implements RowsWatcher {
 
   ask (request: PendingRequest | HalfPoll | HalfPollEnd, out: Outbox): void {
     if (request.kind === 'half-poll-end') this.#halves.endPoll(request, out)
-    else if (this.#replica.role !== 'leader') out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
-    else if (request.kind === 'half-poll') this.#halves.poll(request, this.#isReady ? this.store : undefined, out)
+    else if (this.#replica.role !== 'leader') {
+      out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    } else if (request.kind === 'half-poll') this.#halves.poll(request, this.#isReady ? this.store : undefined, out)
     else this.#questions.ask(request, out)
   }
 
   askJobs (message: JobMessage, out: Outbox, now: number): void {
     if (!this.#runsJobs) {
       if ('replyTo' in message) refuse(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-    // What is given out now and put back in a moment would fill the disk, and then nothing could be deleted.
-    } else if (this.#room.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')) refuse(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
-    else this.#jobs!.ask(message, !this.#room.isShort, out, now, this.#dateMs(now))
+      // What is given out now and put back in a moment would fill the disk, and then nothing could be deleted.
+    } else if (this.#room.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')) {
+      refuse(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
+    } else this.#jobs!.ask(message, !this.#room.isShort, out, now, this.#dateMs(now))
   }
 
   /** Call it after anything that may have moved the high watermark, the role or the term. */
@@ -269,23 +318,38 @@ export class Pending implements RowsWatcher {
       return
     }
     switch (message.kind) {
-      case 'wheel-due': if (this.#isReady) this.#due(message, out); break
-      case 'pending-bodies-read': if (this.#isReady) this.#deliveries.bodiesRead(message, store!, this.#dateMs(now), out); break
-      case 'half-bodies-read': if (this.#isReady) this.#halves.bodiesRead(message, store!, this.#dateMs(now), out); break
-      case 'pending-retry': if (this.#isReady && message.term === this.#term) this.#again(message.rows); break
-      case 'pending-deliver': this.#deliveries.turned(); break
+      case 'wheel-due':
+        if (this.#isReady) this.#due(message, out)
+        break
+      case 'pending-bodies-read':
+        if (this.#isReady) this.#deliveries.bodiesRead(message, store!, this.#dateMs(now), out)
+        break
+      case 'half-bodies-read':
+        if (this.#isReady) this.#halves.bodiesRead(message, store!, this.#dateMs(now), out)
+        break
+      case 'pending-retry':
+        if (this.#isReady && message.term === this.#term) this.#again(message.rows)
+        break
+      case 'pending-deliver':
+        this.#deliveries.turned()
+        break
       case 'pending-again':
         this.#pauses = false
         if (this.#isReady && !this.#alarms.isWatching) this.#alarms.begin(out)
         break
       case 'pending-carry-read':
-      case 'pending-carry-step': if (this.#isReady) this.#carry.received(message, store!, this.#dateMs(now), out); break
-      case 'pending-room-look': this.#room.received(message, store!, now, out); break
+      case 'pending-carry-step':
+        if (this.#isReady) this.#carry.received(message, store!, this.#dateMs(now), out)
+        break
+      case 'pending-room-look':
+        this.#room.received(message, store!, now, out)
+        break
       case 'pending-room-read':
         this.#room.received(message, store!, now, out)
         if (this.#room.isShortForDeliveries) this.#deliveries.refuseCommits(out)
         break
-      default: this.#fold?.received(message, out)
+      default:
+        this.#fold?.received(message, out)
     }
     this.#goOn(out, now)
   }
@@ -361,7 +425,9 @@ export class Pending implements RowsWatcher {
   }
 
   /** Jobs can be told of only while others can be asked who leads. */
-  get #answers (): boolean { return this.#jobs === undefined ? this.#isReady : this.#runsJobs }
+  get #answers (): boolean {
+    return this.#jobs === undefined ? this.#isReady : this.#runsJobs
+  }
 
   // ---- as leader
 
@@ -403,11 +469,14 @@ export class Pending implements RowsWatcher {
   }
 
   /** While it hands over it may lead no more, and is told so later. */
-  get #runsJobs (): boolean { return this.#isReady && this.#replica.role === 'leader' }
+  get #runsJobs (): boolean {
+    return this.#isReady && this.#replica.role === 'leader'
+  }
 
   get #mayAnswer (): boolean {
     // While it hands over it may lead no more, and is told so later.
-    return !this.#pauses && this.#replica.role === 'leader' && (this.#isReady || this.#fold === undefined) && this.#questions.isDue(this.store ?? noStore)
+    return !this.#pauses && this.#replica.role === 'leader' && (this.#isReady || this.#fold === undefined) &&
+      this.#questions.isDue(this.store ?? noStore)
   }
 
   /** In whole milliseconds, as it stands in batches. */

@@ -2,11 +2,28 @@
 import type { Log } from '../../log/log.ts'
 import type { Replica } from '../../replica/replica.ts'
 
-interface LogFile { readonly base: number, readonly size: number }
+interface LogFile {
+  readonly base: number
+  readonly size: number
+}
 
-export interface PendingLog extends Pick<Log,
-  'firstOffset' | 'logStartOffset' | 'logEndOffset' | 'durableEndOffset' | 'syncedEndOffset' | 'bytes' |
-  'readStored' | 'freeBytes' | 'newestRows' | 'saveRows' | 'saveLastRows' | 'onAppend'> {
+export interface PendingLog extends
+  Pick<
+    Log,
+    'firstOffset' |
+    'logStartOffset' |
+    'logEndOffset' |
+    'durableEndOffset' |
+    'syncedEndOffset' |
+    'bytes' |
+    'readStored' |
+    'freeBytes' |
+    'newestRows' |
+    'saveRows' |
+    'saveLastRows' |
+    'onAppend'
+  >
+{
   /** Oldest first; the last one takes the appends. */
   readonly segments: readonly LogFile[]
   /** Those of them that clients get something of. */
@@ -16,10 +33,22 @@ export interface PendingLog extends Pick<Log,
 
 export interface PendingState {
   /** A batch for readers stands in the log. */
-  remember (batch: Uint8Array, offset: number): void
+  remember(batch: Uint8Array, offset: number): void
 }
 
-export interface PendingReplica extends Pick<Replica,
-  'role' | 'term' | 'established' | 'canAppend' | 'highWatermark' | 'confirmedRound' | 'readIndex' | 'append' | 'cannotRead'> {
+export interface PendingReplica extends
+  Pick<
+    Replica,
+    'role' |
+    'term' |
+    'established' |
+    'canAppend' |
+    'highWatermark' |
+    'confirmedRound' |
+    'readIndex' |
+    'append' |
+    'cannotRead'
+  >
+{
   readonly log: PendingLog
 }

@@ -9,7 +9,16 @@
  * ```
  */
 import {
-  refusal, type HalfList, type HalfListed, type PendingAnswered, type PendingAsk, type PendingList, type PendingListed, type PendingMessage, type PendingRequest, type PendingTotals
+  refusal,
+  type HalfList,
+  type HalfListed,
+  type PendingAnswered,
+  type PendingAsk,
+  type PendingList,
+  type PendingListed,
+  type PendingMessage,
+  type PendingRequest,
+  type PendingTotals
 } from '../partition/messages.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
@@ -38,7 +47,11 @@ interface Question {
 }
 
 /** A request whose messages are not all answered for. */
-interface Open { readonly request: PendingAsk, readonly messages: PendingMessage[], left: number }
+interface Open {
+  readonly request: PendingAsk
+  readonly messages: PendingMessage[]
+  left: number
+}
 
 export class Questions {
   readonly #replica: PendingReplica
@@ -53,20 +66,29 @@ export class Questions {
   readonly #changes = new EntryWriter()
 
   /** @param deliver  delivers the message of a row, which is busy, whatever time it is */
-  constructor (replica: PendingReplica, busy: BusyRows, limits: () => Pick<IntakeLimits, 'delayMsMax'>, deliver: (row: number) => void) {
+  constructor (
+    replica: PendingReplica,
+    busy: BusyRows,
+    limits: () => Pick<IntakeLimits, 'delayMsMax'>,
+    deliver: (row: number) => void
+  ) {
     this.#limits = limits
     this.#replica = replica
     this.#busy = busy
     this.#deliver = deliver
   }
 
-  get count (): number { return this.#waiting.length + this.#open.size }
+  get count (): number {
+    return this.#waiting.length + this.#open.size
+  }
 
   /** Takes in a request that came to the leader. */
   ask (request: PendingRequest, out: Outbox): void {
     // What an earlier leader has committed is not known yet.
     if (!this.#replica.established) return out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
-    if (this.count >= questionsMax) return out.tell(request.replyTo, refusal(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
+    if (this.count >= questionsMax) {
+      return out.tell(request.replyTo, refusal(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
+    }
     this.#waiting.push({ request, end: this.#replica.highWatermark, round: this.#replica.readIndex(out) })
     out.turnEnd()
   }
@@ -125,7 +147,9 @@ export class Questions {
     const { offset, ownId, dueMs } = messages[index]!
     const { rows } = store
     const row = ownId === null ? rows.find(offset) : rows.findOwn(ownId)
-    if (row === -1 || rows.state(row) === RowState.open) return this.#answerOne(open, index, describeGone(offset, ownId, store), out)
+    if (row === -1 || rows.state(row) === RowState.open) {
+      return this.#answerOne(open, index, describeGone(offset, ownId, store), out)
+    }
     if (action === 'query') return this.#answerOne(open, index, describeRow(row, store), out)
     // Its entry is under way: what became of it says what can still be done.
     if (this.#busy.has(row)) {
@@ -138,9 +162,15 @@ export class Questions {
     }
     // A delayed message is cancelled or gets another time, a half message is decided: others are told what it is.
     const isHalf = rows.state(row) !== RowState.waiting
-    if (isHalf !== (action === 'commit' || action === 'roll-back')) return this.#answerOne(open, index, describeRow(row, store), out)
-    if (action === 'reschedule' && (dueMs ?? 0) > this.#nowMs + this.#limits().delayMsMax) return this.#answerOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
-    if (!this.#replica.canAppend) return this.#answerOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, out)
+    if (isHalf !== (action === 'commit' || action === 'roll-back')) {
+      return this.#answerOne(open, index, describeRow(row, store), out)
+    }
+    if (action === 'reschedule' && (dueMs ?? 0) > this.#nowMs + this.#limits().delayMsMax) {
+      return this.#answerOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
+    }
+    if (!this.#replica.canAppend) {
+      return this.#answerOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR }, out)
+    }
     const id = rows.id(row)
     this.#busy.add(row)
     if (action === 'cancel') this.#ends.finish(id, PendingStatus.cancelled, 0)
@@ -165,18 +195,41 @@ export class Questions {
   #settle (open: Open, out: Outbox): void {
     this.#open.delete(open)
     const { replyTo, correlation } = open.request
-    out.tell<PendingAnswered>(replyTo, { kind: 'pending-answered', correlation, errorCode: ErrorCode.NONE, messages: open.messages })
+    out.tell<PendingAnswered>(replyTo, {
+      kind: 'pending-answered',
+      correlation,
+      errorCode: ErrorCode.NONE,
+      messages: open.messages
+    })
   }
 
-  #list ({ replyTo, correlation, ...range }: PendingList, store: PendingStore, totals: PendingTotals, out: Outbox): void {
+  #list (
+    { replyTo, correlation, ...range }: PendingList,
+    store: PendingStore,
+    totals: PendingTotals,
+    out: Outbox
+  ): void {
     const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax)).map(row => describeRow(row, store))
-    out.tell<PendingListed>(replyTo, { kind: 'pending-listed', correlation, errorCode: ErrorCode.NONE, ...totals, messages })
+    out.tell<PendingListed>(replyTo, {
+      kind: 'pending-listed',
+      correlation,
+      errorCode: ErrorCode.NONE,
+      ...totals,
+      messages
+    })
   }
 
   #listHalves ({ replyTo, correlation, ...wanted }: HalfList, store: PendingStore, out: Outbox): void {
     const { rows } = store
     const [prepared, inDoubt] = [rows.countIn(RowState.prepared), rows.countIn(RowState.inDoubt)]
     const messages = firstHalves(rows, wanted, Math.min(wanted.limit, listedMax)).map(row => describeRow(row, store))
-    out.tell<HalfListed>(replyTo, { kind: 'half-listed', correlation, errorCode: ErrorCode.NONE, prepared, inDoubt, messages })
+    out.tell<HalfListed>(replyTo, {
+      kind: 'half-listed',
+      correlation,
+      errorCode: ErrorCode.NONE,
+      prepared,
+      inDoubt,
+      messages
+    })
   }
 }

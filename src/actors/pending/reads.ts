@@ -7,11 +7,11 @@ export interface PendingReads {
    * Reads whole batches from the plan's offset on; the first one however large it is. `done` is called once.
    * @param done  with the bytes, which are its own, and where the first of them stands in its segment's file; undefined: nothing could be read
    */
-  batches (plan: ReadPlan, bytesMax: number, done: (batches: Uint8Array | undefined, position: number) => void): void
+  batches(plan: ReadPlan, bytesMax: number, done: (batches: Uint8Array | undefined, position: number) => void): void
   /** Reads pieces of the plan's file, one behind the other. `done` is called once; what could not be read is 0. */
-  pieces (plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void
+  pieces(plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void
   /** Closes the log's files, each when its last read ends. A removed file keeps its disk space while it is open. */
-  closeFiles (): void
+  closeFiles(): void
 }
 
 /** Reads the log in `directory`. Copies: the actor that gets them may be gone by then, and a lease must be given back. */

@@ -34,7 +34,9 @@ export interface PendingRoomRead extends Message {
   /** Bytes of the thread's deliveries and carries that were on the disk when it was asked. */
   readonly writtenBytes: number
 }
-export interface PendingRoomLook extends Message { readonly kind: 'pending-room-look' }
+export interface PendingRoomLook extends Message {
+  readonly kind: 'pending-room-look'
+}
 export type RoomMessage = PendingRoomRead | PendingRoomLook
 
 export class Room {
@@ -60,13 +62,23 @@ export class Room {
     this.#share = share
   }
 
-  get floorBytes (): number { return this.#floor }
+  get floorBytes (): number {
+    return this.#floor
+  }
   /** For new messages of clients. */
-  get isShort (): boolean { return this.#free < this.#floor }
-  get isShortForDeliveries (): boolean { return this.#free < this.#reserve }
-  get isShortForClaims (): boolean { return this.#free < this.#floor / 8 }
+  get isShort (): boolean {
+    return this.#free < this.#floor
+  }
+  get isShortForDeliveries (): boolean {
+    return this.#free < this.#reserve
+  }
+  get isShortForClaims (): boolean {
+    return this.#free < this.#floor / 8
+  }
   /** What carried messages may take. The rest is for the entries that end messages. */
-  get carryBytes (): number { return this.#free - roomLimits.floorBytesMin / 16 }
+  get carryBytes (): number {
+    return this.#free - roomLimits.floorBytesMin / 16
+  }
 
   /** What a round of carrying may take: not the reserve, until the space that the last one took is back. */
   get roundBytes (): number {
@@ -75,8 +87,12 @@ export class Room {
   }
 
   /** False also while the disk has to be measured again, which {@link watch} sees to. */
-  get allowsDelivery (): boolean { return this.#allows(this.#free - this.#reserve) }
-  get allowsCarry (): boolean { return this.#allows(this.carryBytes) }
+  get allowsDelivery (): boolean {
+    return this.#allows(this.#free - this.#reserve)
+  }
+  get allowsCarry (): boolean {
+    return this.#allows(this.carryBytes)
+  }
 
   /** A round of carrying is about to write so many bytes. */
   roundBegun (bytes: number): void {

@@ -19,8 +19,17 @@ export interface RowBodies {
 }
 
 /** What is read of one file, and where the wanted bodies will be among all that. */
-interface FilePieces { readonly segment: number, readonly pieces: Array<{ readonly position: number, bytes: number }>, readonly parts: Part[], bytes: number }
-interface Part { readonly index: number, readonly start: number, readonly end: number }
+interface FilePieces {
+  readonly segment: number
+  readonly pieces: Array<{ readonly position: number, bytes: number }>
+  readonly parts: Part[]
+  bytes: number
+}
+interface Part {
+  readonly index: number
+  readonly start: number
+  readonly end: number
+}
 
 export interface BodiesRead extends Effect {
   /** The memory that the read takes besides the bodies. */
@@ -29,7 +38,11 @@ export interface BodiesRead extends Effect {
 
 /** Fills in the bodies, and then posts `finished`. */
 export function readBodies (
-  wanted: RowBodies, store: PendingStore, { log }: PendingReplica, reads: PendingReads, finished: Message
+  wanted: RowBodies,
+  store: PendingStore,
+  { log }: PendingReplica,
+  reads: PendingReads,
+  finished: Message
 ): BodiesRead {
   const { files, gapsBytes } = piecesOf(wanted.rows, store)
   const plans = files.map(({ segment }) => log.readStored(segment as Offset, 0, log.durableEndOffset))
@@ -37,7 +50,9 @@ export function readBodies (
     gapsBytes,
     run: post => {
       let left = files.length
-      const done = (): void => { if (--left === 0) post(finished) }
+      const done = (): void => {
+        if (--left === 0) post(finished)
+      }
       for (const [i, { pieces, parts }] of files.entries()) {
         const plan = plans[i]
         if (plan === undefined) {

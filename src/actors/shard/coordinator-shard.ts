@@ -14,39 +14,53 @@ import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
 import { type PlacedOwner, PlacedReplica } from '../../replica/placed-replica.ts'
 import { StateMachineHost } from '../../replica/state-machine.ts'
 import type { VoteRead, VoteSaved } from '../../replica/vote-messages.ts'
-import { isReply, type Message, type Outbox, type Reply, type Request, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
+import {
+  isReply,
+  type Message,
+  type Outbox,
+  type Reply,
+  type Request,
+  type Undeliverable,
+  undeliverable
+} from '../../runtime/actor.ts'
 import { isAnswered, type PartitionConfigured, type PartitionRequest, refusal } from '../partition/messages.ts'
 
 /** Decides while its replica leads. A new one is made for each time: nothing that an earlier one took for true gets into it. */
 export interface Coordinating {
   /** Its replica leads, and the table is up to date. Called once, before all others. */
-  led (out: Outbox, now: number): void
+  led(out: Outbox, now: number): void
   /** It coordinates no more; who waited for a decision has been told. Called last. */
-  deposed (out: Outbox): void
-  receive (message: Message, out: Outbox, now: number): void
+  deposed(out: Outbox): void
+  receive(message: Message, out: Outbox, now: number): void
   /** @returns whether it was the answer to one of its own questions */
-  answered? (reply: Reply, out: Outbox, now: number): boolean
+  answered?(reply: Reply, out: Outbox, now: number): boolean
   /** It has asked for the end of this turn, see {@link Outbox.turnEnd}. It may also come unasked. */
-  turnEnd? (out: Outbox): void
+  turnEnd?(out: Outbox): void
   /** Something may have been committed. */
-  settle (out: Outbox, now: number): void
+  settle(out: Outbox, now: number): void
   /** See {@link Actor.followDate}. */
-  followDate? (out: Outbox, now: number): boolean
+  followDate?(out: Outbox, now: number): boolean
 }
 
 /** What the replica itself may be answered. */
-const replicaAnswers: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>(['vote-read', 'vote-saved', 'undeliverable'])
+const replicaAnswers: ReadonlySet<string> = new Set<(VoteRead | VoteSaved | Undeliverable)['kind']>([
+  'vote-read',
+  'vote-saved',
+  'undeliverable'
+])
 
 /** Counted by whoever runs it. */
 export interface CoordinatorShardMetrics {
   /** This replica began to lead, or ended. */
-  leading (leads: boolean): void
+  leading(leads: boolean): void
   /** The log takes nothing until {@link accepting}. */
-  refusing (reason: string, error: unknown): void
-  accepting (): void
+  refusing(reason: string, error: unknown): void
+  accepting(): void
 }
 
-export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating> extends AnnouncementsOptions {
+export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
+  extends AnnouncementsOptions
+{
   /** As the log has it: what the replica's state was made with. */
   readonly entries: LogEntries<Entry, Machine>
   /**
@@ -65,7 +79,9 @@ export interface CoordinatorShardOptions<Entry, Machine extends StateMachine<Ent
   readonly metrics: CoordinatorShardMetrics
 }
 
-export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating> implements PlacedOwner {
+export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordinator extends Coordinating>
+  implements PlacedOwner
+{
   readonly #options: CoordinatorShardOptions<Entry, Machine, Coordinator>
   readonly #host: StateMachineHost<Entry, Machine>
   readonly #placed: PlacedReplica
@@ -92,7 +108,9 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
   }
 
   /** While it may decide. */
-  get coordinator (): Coordinator | undefined { return this.#coordinator }
+  get coordinator (): Coordinator | undefined {
+    return this.#coordinator
+  }
 
   started (out: Outbox): void {
     this.#host.started(out)
@@ -105,12 +123,16 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
       this.#handle(message, out, now)
       // Whoever has nobody to ask whether it still leads may answer a read at once.
       this.advanced(out, now)
-    } else if (isReply(message) && (this.#coordinator?.answered?.(message, out, now) === true || !replicaAnswers.has(message.kind))) {
+    } else if (
+      isReply(message) &&
+      (this.#coordinator?.answered?.(message, out, now) === true || !replicaAnswers.has(message.kind))
+    ) {
       // Or it was for an earlier coordinator, and says nothing any more.
       this.advanced(out, now)
     } else if ('replyTo' in message) this.#answerPartition(message as PartitionRequest, out)
-    else if (message.kind === 'partition-configured') this.#options.replica.log.configure(this.#options.configOf((message as PartitionConfigured).config))
-    else {
+    else if (message.kind === 'partition-configured') {
+      this.#options.replica.log.configure(this.#options.configOf((message as PartitionConfigured).config))
+    } else {
       this.#host.receive(message, out, now)
       this.#placed.handled(message, out, now)
       if (message.kind === 'turn-end') this.#coordinator?.turnEnd?.(out)
@@ -182,6 +204,9 @@ export class CoordinatorShard<Entry, Machine extends StateMachine<Entry>, Coordi
     if (!isAnswered(request)) return
     const { log, highWatermark } = this.#options.replica
     const size = { errorCode: ErrorCode.NONE, bytes: log.bytes, lag: Math.max(0, highWatermark - log.logEndOffset) }
-    out.tell(request.replyTo, { ...refusal(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED), ...request.kind === 'describe-log' ? size : {} })
+    out.tell(request.replyTo, {
+      ...refusal(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
+      ...request.kind === 'describe-log' ? size : {}
+    })
   }
 }

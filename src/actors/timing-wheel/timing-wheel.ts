@@ -17,7 +17,9 @@ const lookMsMax = 1000
 /** Numbers that the wheel has for owners. */
 const ownersMax = 65_536
 
-interface Tick extends Message { readonly kind: 'tick' }
+interface Tick extends Message {
+  readonly kind: 'tick'
+}
 
 export type TimingWheelMessage = WheelRequest | Tick
 
@@ -45,7 +47,9 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     this.#wheel = new TimingWheel(dateMs(now))
   }
 
-  get entries (): number { return this.#wheel.count }
+  get entries (): number {
+    return this.#wheel.count
+  }
 
   receive (message: TimingWheelMessage, out: Outbox, now: number): void {
     if (message.kind === 'wheel-add') this.#add(message)
@@ -106,7 +110,9 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     return isDue || this.#wheel.nextDue <= nowMs
   }
 
-  get #isLeft (): boolean { return this.#left.length + this.#leaving.length > 0 }
+  get #isLeft (): boolean {
+    return this.#left.length + this.#leaving.length > 0
+  }
 
   #clean (): void {
     if (this.#leaving.length === 0) [this.#leaving, this.#left] = [this.#left, []]

@@ -1,6 +1,12 @@
 /** What is told of transactions to those who do not write in them: operators, and participants that cannot tell how one has ended. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { DescribedTransaction, ListTransactions, OutcomeKnown, TransactionsListed, TransactionState } from './messages.ts'
+import type {
+  DescribedTransaction,
+  ListTransactions,
+  OutcomeKnown,
+  TransactionsListed,
+  TransactionState
+} from './messages.ts'
 import type { Identity } from './transaction-entry.ts'
 import { isSame } from './identities.ts'
 import type { TransactionRow } from './transaction-table.ts'
@@ -33,11 +39,25 @@ export function describe (transactionalId: string, rows: Rows, lacksMarkers: Lac
 }
 
 /** @param wallMs  the present moment */
-export function list ({ states, producerIds, openForMs }: ListTransactions, rows: Rows, lacksMarkers: LacksMarkers, wallMs: number): TransactionsListed['transactions'] {
+export function list (
+  { states, producerIds, openForMs }: ListTransactions,
+  rows: Rows,
+  lacksMarkers: LacksMarkers,
+  wallMs: number
+): TransactionsListed['transactions'] {
   return [...rows.values()]
-    .map(row => ({ row, transactionalId: row.id, producerId: (row.identity ?? row.previous)?.producerId ?? -1, state: stateOf(row, lacksMarkers) }))
-    .filter(({ state, producerId }) => (states.length === 0 || states.includes(state)) && (producerIds.length === 0 || producerIds.includes(producerId)))
-    .filter(({ row: { id, phase, startedAt } }) => openForMs < 0 || ((phase === 'open' || lacksMarkers(id)) && wallMs - startedAt > openForMs))
+    .map(row => ({
+      row,
+      transactionalId: row.id,
+      producerId: (row.identity ?? row.previous)?.producerId ?? -1,
+      state: stateOf(row, lacksMarkers)
+    }))
+    .filter(({ state, producerId }) =>
+      (states.length === 0 || states.includes(state)) && (producerIds.length === 0 || producerIds.includes(producerId))
+    )
+    .filter(({ row: { id, phase, startedAt } }) =>
+      openForMs < 0 || ((phase === 'open' || lacksMarkers(id)) && wallMs - startedAt > openForMs)
+    )
     .map(({ transactionalId, producerId, state }) => ({ transactionalId, producerId, state }))
 }
 
@@ -46,5 +66,7 @@ export function outcomeOf (writer: Identity, rows: Rows): Pick<OutcomeKnown, 'ou
   const row = rows.values().find(row => isSame(row.writer, writer))
   if (row === undefined) return { outcome: 'unknown', number: 0, markerEpoch: -1 }
   const { number, phase, isCommit, markerEpoch } = row
-  return phase === 'open' ? { outcome: 'open', number, markerEpoch: -1 } : { outcome: isCommit ? 'committed' : 'aborted', number, markerEpoch }
+  return phase === 'open'
+    ? { outcome: 'open', number, markerEpoch: -1 }
+    : { outcome: isCommit ? 'committed' : 'aborted', number, markerEpoch }
 }

@@ -26,7 +26,12 @@ export interface EndingLimits {
   readonly markersMax: number
 }
 
-export const endingLimits: EndingLimits = { questionsMax: 1000, participantQuestionsMax: 100, retriesMax: 250, markersMax: 1000 }
+export const endingLimits: EndingLimits = {
+  questionsMax: 1000,
+  participantQuestionsMax: 100,
+  retriesMax: 250,
+  markersMax: 1000
+}
 
 const answerMs = 10_000
 /** For the way to the leader and back. */
@@ -80,7 +85,9 @@ export class Endings {
   }
 
   /** Participants of the id's newest transaction lack their marker. */
-  has (id: string): boolean { return this.#left.has(id) }
+  has (id: string): boolean {
+    return this.#left.has(id)
+  }
 
   /** The end of a transaction is committed: as the row says. */
   begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionRow, out: Outbox): void {
@@ -167,8 +174,16 @@ export class Endings {
     const { topicId, partition, pauseMs } = participant
     const markers = [...participant.markers.entries().take(this.#options.limits.markersMax)]
     for (const [id] of markers) participant.markers.delete(id)
-    const question: Omit<WriteMarkers, 'replyTo' | 'correlation'> = { kind: 'write-markers', markers: markers.map(([, marker]) => marker) }
-    const correlation = out.ask<AskLeader>(this.#options.network, { kind: 'ask-leader', place: { topicId, partition }, question, waitMs: answerMs }, answerMs + graceMs)
+    const question: Omit<WriteMarkers, 'replyTo' | 'correlation'> = {
+      kind: 'write-markers',
+      markers: markers.map(([, marker]) => marker)
+    }
+    const correlation = out.ask<AskLeader>(this.#options.network, {
+      kind: 'ask-leader',
+      place: { topicId, partition },
+      question,
+      waitMs: answerMs
+    }, answerMs + graceMs)
     participant.questions++
     const isRetry = pauseMs > 0
     if (isRetry) this.#retries++
@@ -191,5 +206,6 @@ export class Endings {
 
 /** A partition that is no more has nothing to end. */
 function isTaken (reply: Reply, index: number): boolean {
-  return reply.kind === 'topic-unknown' || (reply.kind === 'markers-written' && (reply as MarkersWritten).errorCodes[index] === ErrorCode.NONE)
+  return reply.kind === 'topic-unknown' ||
+    (reply.kind === 'markers-written' && (reply as MarkersWritten).errorCodes[index] === ErrorCode.NONE)
 }

@@ -3,7 +3,15 @@ import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } f
 import type { TopicId } from '../../base/domain/ids.ts'
 import { foreignKind } from '../../replica/foreign-kind.ts'
 import type { ForeignKind, ForeignKinds } from '../../replica/link-messages.ts'
-import type { FindOutcome, JoinTransaction, MarkersWritten, OutcomeKnown, TransactionJoined, TransactionMarker, WriteMarkers } from './messages.ts'
+import type {
+  FindOutcome,
+  JoinTransaction,
+  MarkersWritten,
+  OutcomeKnown,
+  TransactionJoined,
+  TransactionMarker,
+  WriteMarkers
+} from './messages.ts'
 import type { Participants } from './transaction-entry.ts'
 
 /** More than anybody sends at once: what is longer is garbage. */
@@ -14,25 +22,45 @@ const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 const isId: Guard<string> = (value): value is string => typeof value === 'string' && value.length > 0
 const isTopicId: Guard<TopicId> = (value): value is TopicId => typeof value === 'string' && /^[0-9a-f]{32}$/.test(value)
 const isPartitions = listOf(integerOf(0, 2 ** 31 - 1), listMax)
-const participants: Guard<Participants> = listOf((value): value is Participants[number] =>
-  Array.isArray(value) && value.length === 2 && isTopicId(value[0]) && isPartitions(value[1]), listMax)
+const participants: Guard<Participants> = listOf(
+  (value): value is Participants[number] =>
+    Array.isArray(value) && value.length === 2 && isTopicId(value[0]) && isPartitions(value[1]),
+  listMax
+)
 
 const identity = { producerId: isCount, epoch: isEpoch }
-const marker = objectOf<TransactionMarker>({ ...identity, number: isCount, isCommit: isBoolean, coordinatorTerm: integerOf(1) })
+const marker = objectOf<TransactionMarker>({
+  ...identity,
+  number: isCount,
+  isCommit: isBoolean,
+  coordinatorTerm: integerOf(1)
+})
 
 type Asked = JoinTransaction | FindOutcome | WriteMarkers
 type Answer = TransactionJoined | OutcomeKnown | MarkersWritten
 
 const kinds: Readonly<Record<Asked['kind'] | Answer['kind'], ForeignKind>> = {
   'join-transaction': foreignKind<JoinTransaction>({
-    ...identity, transactionalId: isId, connection: isCount, topics: participants, adds: isBoolean, waitMs: isAmount
+    ...identity,
+    transactionalId: isId,
+    connection: isCount,
+    topics: participants,
+    adds: isBoolean,
+    waitMs: isAmount
   }, 'transaction-joined'),
   'find-outcome': foreignKind<FindOutcome>(identity, 'outcome-known'),
   'write-markers': foreignKind<WriteMarkers>({ markers: listOf(marker, listMax) }, 'markers-written'),
 
-  'transaction-joined': foreignKind<TransactionJoined>({ errorCode: isErrorCode, number: isCount, missing: participants }),
+  'transaction-joined': foreignKind<TransactionJoined>({
+    errorCode: isErrorCode,
+    number: isCount,
+    missing: participants
+  }),
   'outcome-known': foreignKind<OutcomeKnown>({
-    errorCode: isErrorCode, outcome: oneOf('unknown', 'open', 'committed', 'aborted'), number: isCount, markerEpoch: integerOf(-1, 2 ** 15 - 1)
+    errorCode: isErrorCode,
+    outcome: oneOf('unknown', 'open', 'committed', 'aborted'),
+    number: isCount,
+    markerEpoch: integerOf(-1, 2 ** 15 - 1)
   }),
   'markers-written': foreignKind<MarkersWritten>({ errorCodes: listOf(isErrorCode, listMax) })
 }

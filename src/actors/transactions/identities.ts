@@ -40,7 +40,8 @@ export const isSame = (one: Identity | null, other: Identity | null): boolean =>
   one !== null && other !== null && one.producerId === other.producerId && one.epoch === other.epoch
 
 /** Without what else is known of it: as entries have it. */
-const bare = (identity: Identity | null): Identity | null => identity === null ? null : { producerId: identity.producerId, epoch: identity.epoch }
+const bare = (identity: Identity | null): Identity | null =>
+  identity === null ? null : { producerId: identity.producerId, epoch: identity.epoch }
 
 export function standingOf (asked: Identity, { identity, previous }: Owners): Standing {
   // No producer has id 0: @platformatic/kafka sends 0 and 0 where it means none.
@@ -73,7 +74,16 @@ export function initialize (asker: Asker, { identity, previous }: Owners, epochM
  * @param identity  which the transaction belongs to
  * @param goesOn    its producer: `same`: with the same epoch; `raised`: with the next one; `never`: another one has come
  */
-export function end (goesOn: 'same' | 'raised' | 'never', identity: Identity, previous: Identity | null, epochMax: number): Succession & { readonly markerEpoch: number } {
+export function end (
+  goesOn: 'same' | 'raised' | 'never',
+  identity: Identity,
+  previous: Identity | null,
+  epochMax: number
+): Succession & { readonly markerEpoch: number } {
   if (goesOn === 'same') return { markerEpoch: identity.epoch, next: identity, previous: bare(previous) }
-  return { markerEpoch: identity.epoch + 1, next: after(identity, epochMax), previous: goesOn === 'raised' ? identity : null }
+  return {
+    markerEpoch: identity.epoch + 1,
+    next: after(identity, epochMax),
+    previous: goesOn === 'raised' ? identity : null
+  }
 }

@@ -10,7 +10,13 @@ import type { Identity, Participants } from './transaction-entry.ts'
 
 export type { Identity, Participants } from './transaction-entry.ts'
 
-export type TransactionState = 'Empty' | 'Ongoing' | 'PrepareCommit' | 'PrepareAbort' | 'CompleteCommit' | 'CompleteAbort'
+export type TransactionState =
+  'Empty' |
+  'Ongoing' |
+  'PrepareCommit' |
+  'PrepareAbort' |
+  'CompleteCommit' |
+  'CompleteAbort'
 
 /** What every request of a producer says. */
 interface FromProducer extends Request, Identity {
@@ -28,7 +34,10 @@ export interface InitProducer extends FromProducer {
   /** With `producerId` -1 a new instance asks, which fences the others; else one that has this identity. */
   readonly timeoutMs: number
 }
-export interface ProducerReady extends Reply, Identity { readonly kind: 'producer-ready', readonly errorCode: number }
+export interface ProducerReady extends Reply, Identity {
+  readonly kind: 'producer-ready'
+  readonly errorCode: number
+}
 
 /** Answered with {@link TransactionJoined} when all these partitions are participants, or when it is known which are not. */
 export interface JoinTransaction extends FromProducer {
@@ -55,13 +64,18 @@ export interface EndTransaction extends FromProducer {
   /** Its producer goes on with a new epoch, which the answer names. */
   readonly raisesEpoch: boolean
 }
-export interface TransactionDecided extends Reply, Identity { readonly kind: 'transaction-decided', readonly errorCode: number }
+export interface TransactionDecided extends Reply, Identity {
+  readonly kind: 'transaction-decided'
+  readonly errorCode: number
+}
 
 /**
  * From the leader of a partition that has an open transaction, of which it cannot tell whether it has ended: asked of all coordinators.
  * Answered with {@link OutcomeKnown} once others have confirmed that the coordinator leads.
  */
-export interface FindOutcome extends Request, Identity { readonly kind: 'find-outcome' }
+export interface FindOutcome extends Request, Identity {
+  readonly kind: 'find-outcome'
+}
 export interface OutcomeKnown extends Reply {
   readonly kind: 'outcome-known'
   readonly errorCode: number
@@ -73,8 +87,14 @@ export interface OutcomeKnown extends Reply {
   readonly markerEpoch: number
 }
 
-export interface DescribeTransactions extends Request { readonly kind: 'describe-transactions', readonly transactionalIds: readonly string[] }
-export interface TransactionsDescribed extends Reply { readonly kind: 'transactions-described', readonly transactions: readonly DescribedTransaction[] }
+export interface DescribeTransactions extends Request {
+  readonly kind: 'describe-transactions'
+  readonly transactionalIds: readonly string[]
+}
+export interface TransactionsDescribed extends Reply {
+  readonly kind: 'transactions-described'
+  readonly transactions: readonly DescribedTransaction[]
+}
 export interface DescribedTransaction extends Identity {
   readonly transactionalId: string
   readonly errorCode: number
@@ -96,11 +116,16 @@ export interface ListTransactions extends Request {
 export interface TransactionsListed extends Reply {
   readonly kind: 'transactions-listed'
   readonly errorCode: number
-  readonly transactions: ReadonlyArray<{ readonly transactionalId: string, readonly producerId: number, readonly state: TransactionState }>
+  readonly transactions: ReadonlyArray<
+    { readonly transactionalId: string, readonly producerId: number, readonly state: TransactionState }
+  >
 }
 
 /** To the leader of a participant. Answered with {@link MarkersWritten}. Doubled and late ones do no harm: a marker counts once for its number. */
-export interface WriteMarkers extends Request { readonly kind: 'write-markers', readonly markers: readonly TransactionMarker[] }
+export interface WriteMarkers extends Request {
+  readonly kind: 'write-markers'
+  readonly markers: readonly TransactionMarker[]
+}
 export interface TransactionMarker extends Identity {
   /** Counts the transactions of an id. */
   readonly number: number
@@ -109,13 +134,30 @@ export interface TransactionMarker extends Identity {
   readonly coordinatorTerm: number
 }
 /** Of each marker in the order of the question: 0 when it, or one with a higher number, is committed. */
-export interface MarkersWritten extends Reply { readonly kind: 'markers-written', readonly errorCodes: readonly number[] }
+export interface MarkersWritten extends Reply {
+  readonly kind: 'markers-written'
+  readonly errorCodes: readonly number[]
+}
 
 /** The coordinator's own timer, for its earliest deadline. */
-export interface TransactionTimer extends Message { readonly kind: 'transaction-timer' }
+export interface TransactionTimer extends Message {
+  readonly kind: 'transaction-timer'
+}
 
-export type TransactionRequest = InitProducer | JoinTransaction | EndTransaction | FindOutcome | DescribeTransactions | ListTransactions
-export type TransactionReply = ProducerReady | TransactionJoined | TransactionDecided | OutcomeKnown | TransactionsDescribed | TransactionsListed
+export type TransactionRequest =
+  InitProducer |
+  JoinTransaction |
+  EndTransaction |
+  FindOutcome |
+  DescribeTransactions |
+  ListTransactions
+export type TransactionReply =
+  ProducerReady |
+  TransactionJoined |
+  TransactionDecided |
+  OutcomeKnown |
+  TransactionsDescribed |
+  TransactionsListed
 export type TransactionMessage = TransactionRequest | TransactionTimer
 
 const kinds: { readonly [Kind in TransactionMessage['kind']]: true } = {

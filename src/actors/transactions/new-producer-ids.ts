@@ -36,7 +36,9 @@ export class NewProducerIds {
   /** @returns who goes on now, with an id or without; undefined: it was no answer to one of its questions */
   answered (reply: Reply, out: Outbox): { readonly isThere: boolean, readonly waited: readonly string[] } | undefined {
     if (!this.#asked.delete(reply.correlation)) return undefined
-    const { errorCode, producerId } = reply.kind === 'producer-id-allocated' ? reply as ProducerIdAllocated : { errorCode: -1, producerId: -1 }
+    const { errorCode, producerId } = reply.kind === 'producer-id-allocated'
+      ? reply as ProducerIdAllocated
+      : { errorCode: -1, producerId: -1 }
     const isThere = errorCode === ErrorCode.NONE
     // Some clients take 0 for none.
     if (isThere && producerId > 0) this.#ids.push(producerId)

@@ -11,7 +11,9 @@ export class ParticipantSet {
   }
 
   /** Partitions. */
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
 
   add (topics: Participants): void {
     for (const [topic, partitions] of topics) {
@@ -26,7 +28,9 @@ export class ParticipantSet {
   /** @returns those that are not among them */
   without (topics: Participants): Participants {
     return topics
-      .map(([topic, partitions]) => [topic, partitions.filter(partition => this.#topics.get(topic)?.has(partition) !== true)] as const)
+      .map(([topic, partitions]) =>
+        [topic, partitions.filter(partition => this.#topics.get(topic)?.has(partition) !== true)] as const
+      )
       .filter(([, partitions]) => partitions.length > 0)
   }
 

@@ -22,7 +22,15 @@ import { describe, list, outcomeOf } from './descriptions.ts'
 import { type EndingLimits, endingLimits, Endings } from './endings.ts'
 import { type Asker, end, initialize, isSame, type Owners, standingOf, type Succession } from './identities.ts'
 import type {
-  EndTransaction, InitProducer, JoinTransaction, ProducerReady, TransactionDecided, TransactionJoined, TransactionMessage, TransactionReply, TransactionRequest,
+  EndTransaction,
+  InitProducer,
+  JoinTransaction,
+  ProducerReady,
+  TransactionDecided,
+  TransactionJoined,
+  TransactionMessage,
+  TransactionReply,
+  TransactionRequest,
   TransactionTimer
 } from './messages.ts'
 import { NewProducerIds } from './new-producer-ids.ts'
@@ -77,7 +85,11 @@ interface Asked<Request extends ProducerRequest = ProducerRequest> {
 }
 
 /** Partitions that are joining the transaction of an id. */
-interface Joining { readonly number: number, steps: number, partitions: number }
+interface Joining {
+  readonly number: number
+  steps: number
+  partitions: number
+}
 
 const nobody: Owners = { identity: null, previous: null }
 const noParticipants = new ParticipantSet()
@@ -111,8 +123,21 @@ export class TransactionCoordinator {
     this.#config = { ...transactionConfigDefaults, ...options.config }
     this.#busy = new BusyKeys(decisions, this.#config.waitingMax)
     this.#producerIds = new NewProducerIds(controller)
-    this.#endings = new Endings({ network, term, deadlines: this.#deadlines, limits: { ...endingLimits, ...limits }, ended: (id, now) => this.#ended(id, now) })
-    this.#upkeep = new Upkeep({ table, decisions, busy: this.#busy, deadlines: this.#deadlines, config: this.#config, wallMs })
+    this.#endings = new Endings({
+      network,
+      term,
+      deadlines: this.#deadlines,
+      limits: { ...endingLimits, ...limits },
+      ended: (id, now) => this.#ended(id, now)
+    })
+    this.#upkeep = new Upkeep({
+      table,
+      decisions,
+      busy: this.#busy,
+      deadlines: this.#deadlines,
+      config: this.#config,
+      wallMs
+    })
   }
 
   /** Its replica leads, and the table is up to date. Call it once. */
@@ -137,22 +162,37 @@ export class TransactionCoordinator {
     switch (message.kind) {
       case 'init-producer':
       case 'join-transaction':
-      case 'end-transaction': this.#arrive(message, out, now); break
+      case 'end-transaction':
+        this.#arrive(message, out, now)
+        break
       case 'find-outcome':
-        this.#tellCertain(message, { kind: 'outcome-known', correlation: message.correlation, errorCode: ErrorCode.NONE, ...outcomeOf(message, rows) }, out)
+        this.#tellCertain(message, {
+          kind: 'outcome-known',
+          correlation: message.correlation,
+          errorCode: ErrorCode.NONE,
+          ...outcomeOf(message, rows)
+        }, out)
         break
       case 'describe-transactions':
         this.#tellCertain(message, {
-          kind: 'transactions-described', correlation: message.correlation, transactions: message.transactionalIds.map(id => describe(id, rows, lacksMarkers))
+          kind: 'transactions-described',
+          correlation: message.correlation,
+          transactions: message.transactionalIds.map(id => describe(id, rows, lacksMarkers))
         }, out)
         break
       case 'list-transactions':
         this.#tellCertain(message, {
-          kind: 'transactions-listed', correlation: message.correlation, errorCode: ErrorCode.NONE, transactions: list(message, rows, lacksMarkers, this.#options.wallMs(now))
+          kind: 'transactions-listed',
+          correlation: message.correlation,
+          errorCode: ErrorCode.NONE,
+          transactions: list(message, rows, lacksMarkers, this.#options.wallMs(now))
         }, out)
         break
-      case 'transaction-timer': this.#passDeadlines(out, now); break
-      default: unreachable(message)
+      case 'transaction-timer':
+        this.#passDeadlines(out, now)
+        break
+      default:
+        unreachable(message)
     }
     this.settle(out, now)
   }
@@ -172,14 +212,19 @@ export class TransactionCoordinator {
 
   /** Transactions that are open now, and those that have ended since the last call. */
   takeCounts (): TransactionCounts {
-    const oldestAt = this.#timeouts.keys().reduce((oldest, id) => Math.min(oldest, this.#table.rows.get(id)!.startedAt), Infinity)
+    const oldestAt = this.#timeouts.keys().reduce(
+      (oldest, id) => Math.min(oldest, this.#table.rows.get(id)!.startedAt),
+      Infinity
+    )
     const counts = { open: this.#timeouts.size, oldestAt, ...this.#endedCounts }
     this.#endedCounts = { committed: 0, aborted: 0 }
     return counts
   }
 
   /** All that this turn brought is handled. */
-  turnEnd (out: Outbox): void { this.#endings.send(out) }
+  turnEnd (out: Outbox): void {
+    this.#endings.send(out)
+  }
 
   /** See {@link Actor.followDate}. */
   followDate (out: Outbox, now: number): boolean {
@@ -203,8 +248,12 @@ export class TransactionCoordinator {
     const problem = this.#problemOf(request)
     if (problem !== ErrorCode.NONE) return refuse(request, problem, out)
     const { transactionalId: id } = request
-    const asked: Asked = { request, dueMs: now + (request.kind === 'join-transaction' ? Math.min(request.waitMs, joinWaitMsMax) : waitMs) }
-    const mayGo = !this.#busy.isBusy(id) || this.#isMember(request) || (!this.#busy.isAwaited(id) && this.#goesAlong(asked))
+    const asked: Asked = {
+      request,
+      dueMs: now + (request.kind === 'join-transaction' ? Math.min(request.waitMs, joinWaitMsMax) : waitMs)
+    }
+    const mayGo = !this.#busy.isBusy(id) || this.#isMember(request) ||
+      (!this.#busy.isAwaited(id) && this.#goesAlong(asked))
     if (mayGo) this.#handle(asked, out, now)
     else this.#wait(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out)
   }
@@ -212,7 +261,8 @@ export class TransactionCoordinator {
   #problemOf (request: ProducerRequest): number {
     const { idLengthMax, timeoutMsMax } = this.#config
     if (request.transactionalId === '' || request.transactionalId.length > idLengthMax) return ErrorCode.INVALID_REQUEST
-    const isTimeoutWrong = request.kind === 'init-producer' && !(request.timeoutMs >= 1 && request.timeoutMs <= timeoutMsMax)
+    const isTimeoutWrong = request.kind === 'init-producer' &&
+      !(request.timeoutMs >= 1 && request.timeoutMs <= timeoutMsMax)
     return isTimeoutWrong ? ErrorCode.INVALID_TRANSACTION_TIMEOUT : ErrorCode.NONE
   }
 
@@ -220,7 +270,8 @@ export class TransactionCoordinator {
   #isMember (request: ProducerRequest): boolean {
     if (request.kind !== 'join-transaction' || request.adds) return false
     const row = this.#table.rows.get(request.transactionalId)
-    return row?.phase === 'open' && isSame(request, row.identity) && row.participants.without(request.topics).length === 0
+    return row?.phase === 'open' && isSame(request, row.identity) &&
+      row.participants.without(request.topics).length === 0
   }
 
   /** Partitions that join one transaction do not wait for one another. */
@@ -273,16 +324,27 @@ export class TransactionCoordinator {
     const { request } = asked
     const row = this.#table.rows.get(request.transactionalId)
     // An id that was forgotten is given anew to whoever asks for it.
-    const standing = row === undefined && request.kind === 'init-producer' ? 'nobody' : standingOf(request, row ?? nobody)
+    const standing = row === undefined && request.kind === 'init-producer'
+      ? 'nobody'
+      : standingOf(request, row ?? nobody)
     if (standing === 'older') return this.#refuseCertain(request, ErrorCode.PRODUCER_FENCED, out)
-    if (standing === 'unknown' || (standing === 'nobody' && request.kind !== 'init-producer')) return this.#refuseCertain(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
+    if (standing === 'unknown' || (standing === 'nobody' && request.kind !== 'init-producer')) {
+      return this.#refuseCertain(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
+    }
     if (this.#mayBeLate(request, row)) return refuse(request, ErrorCode.NETWORK_EXCEPTION, out)
     if (row !== undefined) this.#hear(request)
     switch (request.kind) {
-      case 'init-producer': this.#initialize(asked, standing, row, out, now); break
-      case 'join-transaction': this.#join(asked as Asked<JoinTransaction>, standing, row!, out, now); break
-      case 'end-transaction': this.#end(asked as Asked<EndTransaction>, standing, row!, out, now); break
-      default: unreachable(request)
+      case 'init-producer':
+        this.#initialize(asked, standing, row, out, now)
+        break
+      case 'join-transaction':
+        this.#join(asked as Asked<JoinTransaction>, standing, row!, out, now)
+        break
+      case 'end-transaction':
+        this.#end(asked as Asked<EndTransaction>, standing, row!, out, now)
+        break
+      default:
+        unreachable(request)
     }
   }
 
@@ -306,24 +368,39 @@ export class TransactionCoordinator {
     const { transactionalId: id } = request
     if (this.#endings.has(id)) return this.#hold(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     // Whoever has the previous one has not heard of the present one.
-    if (asker === 'previous' && row!.identity !== null) return this.#tellCertain(request, identified(request, row!.identity!), out)
+    if (asker === 'previous' && row!.identity !== null) {
+      return this.#tellCertain(request, identified(request, row!.identity!), out)
+    }
     if (row?.phase === 'open') {
       if (this.#busy.isFull) return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
-      const succession = end(asker === 'nobody' ? 'never' : 'raised', row.identity!, row.previous, this.#config.epochMax)
+      const succession = end(
+        asker === 'nobody' ? 'never' : 'raised',
+        row.identity!,
+        row.previous,
+        this.#config.epochMax
+      )
       this.#decideEnd(row, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
       return this.#wait(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
     }
     const { next, previous } = initialize(asker, row ?? nobody, this.#config.epochMax)
-    if (row === undefined && !this.#upkeep.makeRoom(out, now)) return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    if (row === undefined && !this.#upkeep.makeRoom(out, now)) {
+      return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
+    }
     const identity = next ?? this.#newIdentity(id, out)
     if (identity === undefined) return this.#hold(asked, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
     if (row === undefined) this.#upkeep.idsComing++
     const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : row!.timeoutMs
-    this.#busy.decide(id, [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }], (committed, out) => {
-      if (row === undefined) this.#upkeep.idsComing--
-      this.#hear(request)
-      tellDecided(request, identified(request, identity), committed, out)
-    }, out, now)
+    this.#busy.decide(
+      id,
+      [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }],
+      (committed, out) => {
+        if (row === undefined) this.#upkeep.idsComing--
+        this.#hear(request)
+        tellDecided(request, identified(request, identity), committed, out)
+      },
+      out,
+      now
+    )
   }
 
   /** @returns undefined: the id is told when there is one */
@@ -335,7 +412,13 @@ export class TransactionCoordinator {
   #join (asked: Asked<JoinTransaction>, asker: Asker, row: TransactionRow, out: Outbox, now: number): void {
     const { request } = asked
     const { adds, topics, transactionalId: id } = request
-    if (asker === 'previous') return this.#refuseCertain(request, row.previous!.by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED, out)
+    if (asker === 'previous') {
+      return this.#refuseCertain(
+        request,
+        row.previous!.by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED,
+        out
+      )
+    }
     const isOpen = row.phase === 'open'
     const participants = isOpen ? row.participants : noParticipants
     const missing = participants.without(topics)
@@ -346,17 +429,27 @@ export class TransactionCoordinator {
     }
     if (!adds) return this.#tellCertain(request, joined(request, { number: row.number, missing }), out)
     const joining = this.#joining.get(id) ?? { number: row.number + (isOpen ? 0 : 1), steps: 0, partitions: 0 }
-    if (!isOpen && joining.steps === 0 && this.#endings.has(id)) return this.#hold(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    if (!isOpen && joining.steps === 0 && this.#endings.has(id)) {
+      return this.#hold(asked, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
+    }
     const count = missing.reduce((sum, [, partitions]) => sum + partitions.length, 0)
-    if (participants.count + joining.partitions + count > this.#config.participantsMax) return refuse(request, ErrorCode.TRANSACTION_ABORTABLE, out)
+    if (participants.count + joining.partitions + count > this.#config.participantsMax) {
+      return refuse(request, ErrorCode.TRANSACTION_ABORTABLE, out)
+    }
     const bytes = this.#table.bytes + (this.#joiningCount + count) * participantBytes
     if (bytes > this.#config.bytesMax) return refuse(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     this.#joining.set(id, joining)
     this.#countJoining(id, joining, 1, count)
-    this.#busy.decide(id, [{ kind: 'joined', id, number: joining.number, topics: missing, at: this.#options.wallMs(now) }], (committed, out) => {
-      this.#countJoining(id, joining, -1, -count)
-      tellDecided(request, joined(request, { number: joining.number }), committed, out)
-    }, out, now)
+    this.#busy.decide(
+      id,
+      [{ kind: 'joined', id, number: joining.number, topics: missing, at: this.#options.wallMs(now) }],
+      (committed, out) => {
+        this.#countJoining(id, joining, -1, -count)
+        tellDecided(request, joined(request, { number: joining.number }), committed, out)
+      },
+      out,
+      now
+    )
   }
 
   #countJoining (id: string, joining: Joining, steps: number, partitions: number): void {
@@ -371,7 +464,9 @@ export class TransactionCoordinator {
     const { isCommit, raisesEpoch, transactionalId: id } = request
     if (asker === 'previous') return this.#endAgain(asked, row, out, now)
     if (row.phase !== 'open') {
-      const isRepeated = row.phase !== 'none' && isSame(row.writer, row.identity) ? isCommit === row.isCommit : !isCommit
+      const isRepeated = row.phase !== 'none' && isSame(row.writer, row.identity)
+        ? isCommit === row.isCommit
+        : !isCommit
       if (!raisesEpoch && isRepeated) return this.#tellCertain(request, identified(request, row.identity!), out)
       if (!raisesEpoch || isCommit) return this.#refuseCertain(request, ErrorCode.INVALID_TXN_STATE, out)
       // Nothing has joined: only its epoch is raised.
@@ -380,7 +475,13 @@ export class TransactionCoordinator {
     const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
     const next = succession.next ?? this.#newIdentity(id, out)
     if (next === undefined) return this.#hold(asked, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
-    this.#decideEnd(row, { ...succession, next, isCommit, cause: 'asked' }, (committed, out) => tellDecided(request, identified(request, next), committed, out), out, now)
+    this.#decideEnd(
+      row,
+      { ...succession, next, isCommit, cause: 'asked' },
+      (committed, out) => tellDecided(request, identified(request, next), committed, out),
+      out,
+      now
+    )
   }
 
   /** From whoever has not heard that the transaction has ended. */
@@ -388,22 +489,40 @@ export class TransactionCoordinator {
     const { request } = asked
     const { by, isCommit } = row.previous!
     if (by !== 'asked' && by !== 'timeout') return this.#refuseCertain(request, ErrorCode.PRODUCER_FENCED, out)
-    if (isCommit !== request.isCommit) return this.#refuseCertain(request, by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.INVALID_TXN_STATE, out)
+    if (isCommit !== request.isCommit) {
+      return this.#refuseCertain(
+        request,
+        by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.INVALID_TXN_STATE,
+        out
+      )
+    }
     if (row.identity === null) return this.#initialize(asked, 'previous', row, out, now)
     this.#tellCertain(request, identified(request, row.identity!), out)
   }
 
   // --- the end of transactions
 
-  #decideEnd (row: TransactionRow, ending: Succession & { markerEpoch: number, isCommit: boolean, cause: EndCause }, decided: (committed: boolean, out: Outbox) => void, out: Outbox, now: number): void {
+  #decideEnd (
+    row: TransactionRow,
+    ending: Succession & { markerEpoch: number, isCommit: boolean, cause: EndCause },
+    decided: (committed: boolean, out: Outbox) => void,
+    out: Outbox,
+    now: number
+  ): void {
     const { id, phase } = row
     const number = phase === 'open' ? row.number : row.number + 1
-    this.#busy.decide(id, [{ kind: 'ending', id, number, ...ending, at: this.#options.wallMs(now) }], (committed, out) => {
-      decided(committed, out)
-      if (!committed || phase !== 'open') return
-      this.#endedCounts[ending.isCommit ? 'committed' : 'aborted']++
-      this.#endings.begin(this.#table.rows.get(id)!, out)
-    }, out, now)
+    this.#busy.decide(
+      id,
+      [{ kind: 'ending', id, number, ...ending, at: this.#options.wallMs(now) }],
+      (committed, out) => {
+        decided(committed, out)
+        if (!committed || phase !== 'open') return
+        this.#endedCounts[ending.isCommit ? 'committed' : 'aborted']++
+        this.#endings.begin(this.#table.rows.get(id)!, out)
+      },
+      out,
+      now
+    )
   }
 
   /** All participants have their marker. */
@@ -419,7 +538,8 @@ export class TransactionCoordinator {
     if (row === undefined) this.#connections.delete(id)
     if (row?.phase === 'open') {
       if (known?.number === row.number) return
-      const timeout = known ?? { number: 0, deadline: new Deadline<Outbox>(id, (out, now) => this.#timeOut(id, out, now)) }
+      const timeout = known ??
+        { number: 0, deadline: new Deadline<Outbox>(id, (out, now) => this.#timeOut(id, out, now)) }
       timeout.number = row.number
       this.#timeouts.set(id, timeout)
       this.#deadlines.set(timeout.deadline, now + Math.max(0, row.timeoutMs - usedMs))
@@ -438,7 +558,11 @@ export class TransactionCoordinator {
 
   #passDeadlines (out: Outbox, now: number): void {
     const lateMs = this.#deadlines.fired(now)
-    if (lateMs >= standstillMs) for (const { deadline } of this.#timeouts.values()) this.#deadlines.set(deadline, deadline.dueMs + lateMs + standstillMs)
+    if (lateMs >= standstillMs) {
+      for (const { deadline } of this.#timeouts.values()) {
+        this.#deadlines.set(deadline, deadline.dueMs + lateMs + standstillMs)
+      }
+    }
     // Those that are set meanwhile have their turn next time.
     for (let left = this.#deadlines.count; left > 0; left--) {
       const deadline = this.#deadlines.take(now)
@@ -479,8 +603,18 @@ function refusal (request: ProducerRequest, errorCode: number): TransactionReply
     : identified(request, { producerId: -1, epoch: -1 }, errorCode)
 }
 
-function identified ({ kind, correlation }: ProducerRequest, { producerId, epoch }: Identity, errorCode = 0): ProducerReady | TransactionDecided {
-  return { kind: kind === 'init-producer' ? 'producer-ready' : 'transaction-decided', correlation, errorCode, producerId, epoch }
+function identified (
+  { kind, correlation }: ProducerRequest,
+  { producerId, epoch }: Identity,
+  errorCode = 0
+): ProducerReady | TransactionDecided {
+  return {
+    kind: kind === 'init-producer' ? 'producer-ready' : 'transaction-decided',
+    correlation,
+    errorCode,
+    producerId,
+    epoch
+  }
 }
 
 function joined ({ correlation }: JoinTransaction, fields: Partial<TransactionJoined>): TransactionJoined {

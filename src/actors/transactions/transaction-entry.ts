@@ -41,11 +41,11 @@ export interface PartitionsJoined {
 /** Why a transaction ends. */
 export type EndCause =
   /** Its producer said so. */
-  | 'asked'
+  'asked' |
   /** It was open for too long. */
-  | 'timeout'
+  'timeout' |
   /** Somebody asked for an identity. */
-  | 'replaced'
+  'replaced'
 
 /** The outcome stands. All participants get a marker. */
 export interface TransactionEnding {
@@ -79,4 +79,9 @@ export interface ProducerGone {
   readonly at: number
 }
 
-export type TransactionEntry = ProducerInitialized | PartitionsJoined | TransactionEnding | TransactionEnded | ProducerGone
+export type TransactionEntry =
+  ProducerInitialized |
+  PartitionsJoined |
+  TransactionEnding |
+  TransactionEnded |
+  ProducerGone

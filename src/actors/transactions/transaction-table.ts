@@ -10,7 +10,14 @@ import { unreachable } from '../../base/assert.ts'
 import type { StateMachine } from '../../replica/log-entries.ts'
 import { isSame, type Owners, type Previous } from './identities.ts'
 import { ParticipantSet } from './participants.ts'
-import type { Identity, Participants, PartitionsJoined, ProducerInitialized, TransactionEnding, TransactionEntry } from './transaction-entry.ts'
+import type {
+  Identity,
+  Participants,
+  PartitionsJoined,
+  ProducerInitialized,
+  TransactionEnding,
+  TransactionEntry
+} from './transaction-entry.ts'
 
 /** `none`: who has the identity has not begun any. `ending`: participants may lack their marker. */
 type Phase = 'none' | 'open' | 'ending' | 'ended'
@@ -40,8 +47,18 @@ export interface TransactionRow extends Owners {
 
 type SavedIdentity = readonly [producerId: number, epoch: number] | null
 type SavedRow = readonly [
-  id: string, timeoutMs: number, at: number, identity: SavedIdentity, previous: readonly [...identity: NonNullable<SavedIdentity>, by: Previous['by'], isCommit: boolean] | null,
-  number: number, phase: Phase, writer: SavedIdentity, startedAt: number, isCommit: boolean, markerEpoch: number, participants: Participants
+  id: string,
+  timeoutMs: number,
+  at: number,
+  identity: SavedIdentity,
+  previous: readonly [...identity: NonNullable<SavedIdentity>, by: Previous['by'], isCommit: boolean] | null,
+  number: number,
+  phase: Phase,
+  writer: SavedIdentity,
+  startedAt: number,
+  isCommit: boolean,
+  markerEpoch: number,
+  participants: Participants
 ]
 type Snapshot = readonly [rows: readonly SavedRow[]]
 
@@ -51,40 +68,102 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   #nameBytes = 0
   #participants = 0
 
-  get rows (): ReadonlyMap<string, TransactionRow> { return this.#rows }
+  get rows (): ReadonlyMap<string, TransactionRow> {
+    return this.#rows
+  }
   /** An estimate. */
-  get bytes (): number { return this.#rows.size * rowBytes + this.#nameBytes + this.#participants * participantBytes }
+  get bytes (): number {
+    return this.#rows.size * rowBytes + this.#nameBytes + this.#participants * participantBytes
+  }
 
   apply (entry: TransactionEntry): void {
     const row = this.#rows.get(entry.id)
     switch (entry.kind) {
-      case 'producer': this.#initialize(row, entry); break
-      case 'joined': if (row !== undefined) this.#join(row, entry); break
-      case 'ending': if (row !== undefined) this.#end(row, entry); break
-      case 'ended':
-        if (row?.phase === 'ending' && row.number === entry.number) this.#put({ ...row, phase: 'ended', at: entry.at, participants: new ParticipantSet() })
+      case 'producer':
+        this.#initialize(row, entry)
         break
-      case 'gone': if (row?.at === entry.at) this.#remove(row); break
-      default: unreachable(entry)
+      case 'joined':
+        if (row !== undefined) this.#join(row, entry)
+        break
+      case 'ending':
+        if (row !== undefined) this.#end(row, entry)
+        break
+      case 'ended':
+        if (row?.phase === 'ending' && row.number === entry.number) {
+          this.#put({ ...row, phase: 'ended', at: entry.at, participants: new ParticipantSet() })
+        }
+        break
+      case 'gone':
+        if (row?.at === entry.at) this.#remove(row)
+        break
+      default:
+        unreachable(entry)
     }
   }
 
   snapshot (): Snapshot {
-    return [Array.from(this.#rows.values(), ({ id, timeoutMs, at, identity, previous, number, phase, writer, startedAt, isCommit, markerEpoch, participants }): SavedRow => [
-      id, timeoutMs, at, saved(identity), previous === null ? null : [previous.producerId, previous.epoch, previous.by, previous.isCommit],
-      number, phase, saved(writer), startedAt, isCommit, markerEpoch, participants.list()
-    ])]
+    return [
+      Array.from(
+        this.#rows.values(),
+        (
+          {
+            id,
+            timeoutMs,
+            at,
+            identity,
+            previous,
+            number,
+            phase,
+            writer,
+            startedAt,
+            isCommit,
+            markerEpoch,
+            participants
+          }
+        ): SavedRow => [
+          id,
+          timeoutMs,
+          at,
+          saved(identity),
+          previous === null ? null : [previous.producerId, previous.epoch, previous.by, previous.isCommit],
+          number,
+          phase,
+          saved(writer),
+          startedAt,
+          isCommit,
+          markerEpoch,
+          participants.list()
+        ]
+      )
+    ]
   }
 
   restore ([rows]: Snapshot): void {
     for (const row of this.#rows.values()) this.#remove(row)
-    for (const [id, timeoutMs, at, identity, previous, number, phase, writer, startedAt, isCommit, markerEpoch, participants] of rows) {
+    for (
+      const [
+        id,
+        timeoutMs,
+        at,
+        identity,
+        previous,
+        number,
+        phase,
+        writer,
+        startedAt,
+        isCommit,
+        markerEpoch,
+        participants
+      ] of rows
+    ) {
       this.#put({
         id,
         timeoutMs,
         at,
         identity: restored(identity),
-        previous: previous === null ? null : { producerId: previous[0], epoch: previous[1], by: previous[2], isCommit: previous[3] },
+        previous: previous === null
+          ? null
+          : { producerId: previous[0], epoch: previous[1], by: previous[2], isCommit: previous[3] },
         number,
         phase,
         writer: restored(writer),
@@ -97,7 +176,10 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   }
 
   /** What was the previous identity before stays so for the same reason. */
-  #initialize (row: TransactionRow | undefined, { id, producerId, epoch, previous, timeoutMs, at }: ProducerInitialized): void {
+  #initialize (
+    row: TransactionRow | undefined,
+    { id, producerId, epoch, previous, timeoutMs, at }: ProducerInitialized
+  ): void {
     const isKept = row !== undefined && isSame(row.previous, previous)
     this.#put({
       number: 0,
@@ -118,7 +200,15 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
 
   #join (row: TransactionRow, { number, topics, at }: PartitionsJoined): void {
     if (number > row.number) {
-      this.#put({ ...row, number, phase: 'open', writer: row.identity, startedAt: at, at, participants: new ParticipantSet(topics) })
+      this.#put({
+        ...row,
+        number,
+        phase: 'open',
+        writer: row.identity,
+        startedAt: at,
+        at,
+        participants: new ParticipantSet(topics)
+      })
     } else if (number === row.number && row.phase === 'open') {
       const { count } = row.participants
       row.participants.add(topics)

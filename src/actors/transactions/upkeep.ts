@@ -30,7 +30,9 @@ export class Upkeep {
   /** By transactional id, in the order in which they ended everywhere; the table does not know it yet. */
   readonly #ended = new Map<string, { readonly number: number, readonly dueMs: number }>()
   readonly #saying = new Deadline<Outbox>('', (out, now) => this.#sayEnded(out, now))
-  readonly #expiry = new Deadline<Outbox>('', (out, now) => { this.expire(out, now) })
+  readonly #expiry = new Deadline<Outbox>('', (out, now) => {
+    this.expire(out, now)
+  })
   /** New ids that are decided and not in the table yet. */
   idsComing = 0
   /** Ids that are to go and still in the table. */
@@ -41,7 +43,9 @@ export class Upkeep {
   }
 
   /** Ids are on their way out. */
-  get isRemoving (): boolean { return this.#leaving > 0 }
+  get isRemoving (): boolean {
+    return this.#leaving > 0
+  }
 
   /** Call it after any change. */
   settle (now: number): void {
@@ -61,7 +65,10 @@ export class Upkeep {
   makeRoom (out: Outbox, now: number): boolean {
     const { config: { bytesMax, idsMax, timeoutMsMax }, table } = this.#options
     if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
-    const oldest = this.#idle().reduce<TransactionRow | undefined>((oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest, undefined)
+    const oldest = this.#idle().reduce<TransactionRow | undefined>(
+      (oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest,
+      undefined
+    )
     // Whoever was here a moment ago will come again: to lose its id ends it for good.
     if (oldest === undefined || this.#options.wallMs(now) - oldest.at <= timeoutMsMax) return false
     this.#remove(oldest, out, now)
@@ -88,7 +95,15 @@ export class Upkeep {
   #remove ({ id, at }: TransactionRow, out: Outbox, now: number): void {
     const entry: ProducerGone = { kind: 'gone', id, at }
     this.#leaving++
-    this.#options.busy.decide(id, [entry], () => { this.#leaving-- }, out, now)
+    this.#options.busy.decide(
+      id,
+      [entry],
+      () => {
+        this.#leaving--
+      },
+      out,
+      now
+    )
   }
 
   #sayEnded (out: Outbox, now: number): void {

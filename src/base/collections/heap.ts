@@ -13,11 +13,15 @@ export class Heap<Item extends HeapItem> {
   /** The children of the item at i are at 2i + 1 and 2i + 2, and none of them is before it. */
   readonly #items: Item[] = []
 
-  get count (): number { return this.#items.length }
-  get first (): Item | undefined { return this.#items[0] }
+  get count (): number {
+    return this.#items.length
+  }
+  get first (): Item | undefined {
+    return this.#items[0]
+  }
 
   /** All items in order. They stay in the heap, which must not change meanwhile. Cost: the logarithm of how many were taken, for each. */
-  * inOrder (): Generator<Item> {
+  *inOrder (): Generator<Item> {
     const next = new Heap<HeapItem & { readonly index: number }>()
     const add = (index: number): void => {
       const item = this.#items[index]

@@ -13,9 +13,13 @@ export class NumberMap<Value> {
   #values: Array<Value | undefined> = newValues(sizeMin)
   #count = 0
 
-  get size (): number { return this.#count }
+  get size (): number {
+    return this.#count
+  }
 
-  get (key: number): Value | undefined { return this.#values[this.#placeOf(key)] }
+  get (key: number): Value | undefined {
+    return this.#values[this.#placeOf(key)]
+  }
 
   set (key: number, value: Value): void {
     const place = this.#placeOf(key)
@@ -51,7 +55,9 @@ export class NumberMap<Value> {
   }
 
   /** In no order. */
-  values (): Value[] { return this.#values.filter(value => value !== undefined) }
+  values (): Value[] {
+    return this.#values.filter(value => value !== undefined)
+  }
 
   /** Returns where the key is, or would be. */
   #placeOf (key: number): number {

@@ -7,7 +7,9 @@ export class Numbered<Value> {
   readonly #values = new NumberMap<Value>()
   #next = 0
 
-  get (number: number): Value | undefined { return this.#values.get(number) }
+  get (number: number): Value | undefined {
+    return this.#values.get(number)
+  }
 
   /** Stores what `make` returns for an unused number. Numbers count from 0, and wrap around at 2^30. */
   add (make: (number: number) => Value): Value {

@@ -40,11 +40,26 @@ const partsMax = 5
  *
  * @throws ConfigError when the text is no YAML
  */
-export function readConfigFile (file: ConfigFile, settings: Record<string, Setting>, problems: string[], warnings: string[] = []): Map<string, Given> {
-  const nameByKey = new Map(Object.entries(settings).flatMap(([name, { key, alias }]) => [[key, name], ...alias === undefined ? [] : [[alias, name]]] as Array<[string, string]>))
+export function readConfigFile (
+  file: ConfigFile,
+  settings: Record<string, Setting>,
+  problems: string[],
+  warnings: string[] = []
+): Map<string, Given> {
+  const nameByKey = new Map(
+    Object.entries(settings).flatMap(([name, { key, alias }]) =>
+      [[key, name], ...alias === undefined ? [] : [[alias, name]]] as Array<[string, string]>
+    )
+  )
   const given = new Map<string, Given>()
   const parsed = parseFile(file)
-  for (const { key, value, written, place } of entriesOf(parsed, parsed.tree, parsed.document.contents, [], new Set(nameByKey.keys()))) {
+  for (const { key, value, written, place } of entriesOf(
+    parsed,
+    parsed.tree,
+    parsed.document.contents,
+    [],
+    new Set(nameByKey.keys())
+  )) {
     const name = nameByKey.get(key)
     if (name === undefined) {
       problems.push(`${key}: unknown key in ${place}${suggestion(key, nameByKey.keys())}`)
@@ -53,7 +68,13 @@ export function readConfigFile (file: ConfigFile, settings: Record<string, Setti
     } else {
       const said = settings[name]!.isText === true && typeof value !== 'object' ? written : value
       const before = given.get(name)
-      if (before !== undefined && String(before.value) !== String(said)) problems.push(`${key}: ${JSON.stringify(said)} (from ${place}) contradicts ${JSON.stringify(before.value)} (from ${before.from}); keep one of them`)
+      if (before !== undefined && String(before.value) !== String(said)) {
+        problems.push(
+          `${key}: ${JSON.stringify(said)} (from ${place}) contradicts ${
+            JSON.stringify(before.value)
+          } (from ${before.from}); keep one of them`
+        )
+      }
       given.set(name, { value: said, from: place })
     }
   }
@@ -72,9 +93,17 @@ function parseFile (file: ConfigFile): ParsedFile {
   const lines = new LineCounter()
   const text = withComments(file.text)
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: 'error' })
-  const unreadable = (place: string, reason: string): string => [`${place}: not readable as YAML or JSON: ${reason}`, ...causes.filter(([pattern]) => pattern.test(text)).map(([, words]) => words)].join('; ')
+  const unreadable = (place: string, reason: string): string =>
+    [
+      `${place}: not readable as YAML or JSON: ${reason}`,
+      ...causes.filter(([pattern]) => pattern.test(text)).map(([, words]) => words)
+    ].join('; ')
   if (document.errors.length > 0) {
-    throw new ConfigError(document.errors.slice(0, errorsMax).map(error => unreadable(`${name}:${lines.linePos(error.pos[0]).line}`, reasonOf(error))))
+    throw new ConfigError(
+      document.errors.slice(0, errorsMax).map(error =>
+        unreadable(`${name}:${lines.linePos(error.pos[0]).line}`, reasonOf(error))
+      )
+    )
   }
   let tree: unknown
   try {
@@ -83,7 +112,9 @@ function parseFile (file: ConfigFile): ParsedFile {
     throw new ConfigError([unreadable(name, (error as Error).message)])
   }
   if (tree === null || tree === undefined) tree = {}
-  if (typeof tree !== 'object' || Array.isArray(tree)) throw new ConfigError([`${name}: must hold keys and values, such as "bind_port: 9092"`])
+  if (typeof tree !== 'object' || Array.isArray(tree)) {
+    throw new ConfigError([`${name}: must hold keys and values, such as "bind_port: 9092"`])
+  }
   return { name, tree: tree!, document, lines }
 }
 
@@ -105,10 +136,14 @@ const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words
 /** In our words where the usual causes are known. */
 function reasonOf ({ code, message }: YAMLError): string {
   switch (code) {
-    case 'BAD_DQ_ESCAPE': return `${message}: in double quotes \\ has a meaning; write a Windows path in single quotes, or with /`
-    case 'DUPLICATE_KEY': return 'the key is there twice'
-    case 'MULTIPLE_DOCS': return 'a second document begins; keep one'
-    default: return message
+    case 'BAD_DQ_ESCAPE':
+      return `${message}: in double quotes \\ has a meaning; write a Windows path in single quotes, or with /`
+    case 'DUPLICATE_KEY':
+      return 'the key is there twice'
+    case 'MULTIPLE_DOCS':
+      return 'a second document begins; keep one'
+    default:
+      return message
   }
 }
 
@@ -118,7 +153,13 @@ function reasonOf ({ code, message }: YAMLError): string {
  *
  * @param node  what `tree` was made of: it knows the lines
  */
-function * entriesOf (file: ParsedFile, tree: object, node: unknown, parts: readonly string[], known: ReadonlySet<string>): Generator<Entry> {
+function* entriesOf (
+  file: ParsedFile,
+  tree: object,
+  node: unknown,
+  parts: readonly string[],
+  known: ReadonlySet<string>
+): Generator<Entry> {
   const { isAlias, isMap, isScalar } = yaml()
   const resolved = (node: unknown): unknown => isAlias(node) ? node.resolve(file.document) : node
   const map = resolved(node)
@@ -128,11 +169,16 @@ function * entriesOf (file: ParsedFile, tree: object, node: unknown, parts: read
     const pair = isMap(map) ? map.items.find(({ key }) => String(isScalar(key) ? key.value : key) === part) : undefined
     const isSection = typeof value === 'object' && !Array.isArray(value) && !known.has(key)
     if (isSection && value !== null && Object.keys(value).length > 0 && path.length < partsMax) {
-      yield * entriesOf(file, value, pair?.value, path, known)
+      yield* entriesOf(file, value, pair?.value, path, known)
     } else if (!isSection || ![...known].some(other => other.startsWith(`${key}.`))) {
       const scalar = resolved(pair?.value)
       const start = isScalar(pair?.key) ? pair.key.range?.[0] : undefined
-      yield { key, value, written: isScalar(scalar) ? scalar.source : undefined, place: start === undefined ? file.name : `${file.name}:${file.lines.linePos(start).line}` }
+      yield {
+        key,
+        value,
+        written: isScalar(scalar) ? scalar.source : undefined,
+        place: start === undefined ? file.name : `${file.name}:${file.lines.linePos(start).line}`
+      }
     }
   }
 }

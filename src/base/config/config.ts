@@ -4,7 +4,32 @@
  */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
 import { suggestion } from '../text/nearest.ts'
-import { address, advertisedAddress, advertisedHost, bindHost, boolean, checkValues, ConfigError, doubtfulValues, duration, endpoints, type Given, integer, maxInt32, nodeName, oneOf, orUnlimited, path, type Setting, setting, size, text, type Unused, type Values, withoutEffect } from './setting.ts'
+import {
+  address,
+  advertisedAddress,
+  advertisedHost,
+  bindHost,
+  boolean,
+  checkValues,
+  ConfigError,
+  doubtfulValues,
+  duration,
+  endpoints,
+  type Given,
+  integer,
+  maxInt32,
+  nodeName,
+  oneOf,
+  orUnlimited,
+  path,
+  type Setting,
+  setting,
+  size,
+  text,
+  type Unused,
+  type Values,
+  withoutEffect
+} from './setting.ts'
 
 export { ConfigError }
 
@@ -17,78 +42,360 @@ export const settings = {
   nodeId: setting('node_id', 'broker-1', nodeName, 'Name of this broker, unique in its cluster'),
   bindAddr: setting('bind_addr', '127.0.0.1', bindHost, 'Address on which the broker listens for clients'),
   bindPort: setting('bind_port', 9092, integer(0, 65535), 'Port for Kafka clients and HTTP; 0 chooses a free one'),
-  advertisedAddr: setting('advertised_addr', '', advertisedHost, 'Address that clients connect to, if it differs; empty: `bind_addr`, or the host name if that is a wildcard'),
-  advertisedPort: setting('advertised_port', 0, integer(0, 65535), 'Port that clients connect to, if it differs; 0: the port that was bound'),
-  threadAddresses: setting('thread_addresses', false, boolean, 'Give each thread an address of its own, so that clients connect to the thread that runs a partition'),
-  threadPort: setting('thread_port', 0, integer(0, 65535), 'Port of the first thread with `thread_addresses`; the others follow it. 0: the ports behind `bind_port`'),
-  jobsPort: setting('jobs_port', 11300, integer(0, 65535), 'Port for clients of beanstalkd; 0: none. If it is taken and you did not set it, the broker goes on without it'),
+  advertisedAddr: setting(
+    'advertised_addr',
+    '',
+    advertisedHost,
+    'Address that clients connect to, if it differs; empty: `bind_addr`, or the host name if that is a wildcard'
+  ),
+  advertisedPort: setting(
+    'advertised_port',
+    0,
+    integer(0, 65535),
+    'Port that clients connect to, if it differs; 0: the port that was bound'
+  ),
+  threadAddresses: setting(
+    'thread_addresses',
+    false,
+    boolean,
+    'Give each thread an address of its own, so that clients connect to the thread that runs a partition'
+  ),
+  threadPort: setting(
+    'thread_port',
+    0,
+    integer(0, 65535),
+    'Port of the first thread with `thread_addresses`; the others follow it. 0: the ports behind `bind_port`'
+  ),
+  jobsPort: setting(
+    'jobs_port',
+    11300,
+    integer(0, 65535),
+    'Port for clients of beanstalkd; 0: none. If it is taken and you did not set it, the broker goes on without it'
+  ),
   jobsMaxBytes: setting('jobs_max_bytes', 65535, size(1, 16 * 1024 * 1024), 'Largest job'),
-  dataDir: setting('data_dir', './data', path('a folder, or "memory"', 1), 'Folder for all data; `memory` keeps all data in memory until the process ends'),
+  dataDir: setting(
+    'data_dir',
+    './data',
+    path('a folder, or "memory"', 1),
+    'Folder for all data; `memory` keeps all data in memory until the process ends'
+  ),
   logDir: setting('log_dir', '', path('a folder, or empty'), 'Folder for `ringmq.log`; empty: log lines go to stderr'),
   threads: setting('threads', 0, integer(0, 256), 'Reactor threads; 0: one per core'),
-  maxConnections: setting('max_connections', 20000, integer(1, 1_000_000), 'Maximum number of open connections; further ones are served only HTTP'),
-  maxRequestBytes: setting('max_request_bytes', '100MiB', size(1024, requestBytesMax), 'Largest request; the broker closes a connection that sends a larger one'),
+  maxConnections: setting(
+    'max_connections',
+    20000,
+    integer(1, 1_000_000),
+    'Maximum number of open connections; further ones are served only HTTP'
+  ),
+  maxRequestBytes: setting(
+    'max_request_bytes',
+    '100MiB',
+    size(1024, requestBytesMax),
+    'Largest request; the broker closes a connection that sends a larger one'
+  ),
   messageMaxBytes: setting('message_max_bytes', 1048588, size(1, maxInt32), 'Largest record batch'),
   autoCreateTopics: setting('auto_create_topics', true, boolean, 'Create a topic when a client first asks for it'),
-  numPartitions: setting('num_partitions', 1, integer(1, 10_000), 'Partitions of a new topic whose creator gives no number'),
+  numPartitions: setting(
+    'num_partitions',
+    1,
+    integer(1, 10_000),
+    'Partitions of a new topic whose creator gives no number'
+  ),
 
-  logFlush: setting('log.flush', 'always', oneOf('always', 'interval', 'os'), 'When an acknowledged write is on disk: `always` before the answer, `interval` within `log.flush_interval_ms`, `os` when the operating system writes it'),
-  logFlushIntervalMs: setting('log.flush_interval_ms', '1s', duration(1), 'Longest time between syncs with `log.flush: interval`'),
-  logInternalFlush: setting('log.internal_flush', 'always', oneOf('always', 'interval', 'os'), 'As `log.flush`, for the topics in which the cluster keeps consumer groups, their offsets and transactions'),
-  logSegmentBytes: setting('log.segment_bytes', '1GiB', size(1024, maxInt32), 'Size at which a segment file is closed and a new one started'),
-  logIndexIntervalBytes: setting('log.index_interval_bytes', '4KiB', size(64, maxInt32), 'Bytes of log per entry of the offset and time indexes'),
-  logCheckRecords: setting('log.check_records', true, boolean, 'Refuse batches with malformed records; only some of the compressed batches are checked'),
-  logRetentionMs: setting('log.retention_ms', '7d', orUnlimited(duration(1)), 'A segment is deleted when its newest record is older than this'),
-  logRetentionBytes: setting('log.retention_bytes', -1, orUnlimited(size(0, Number.MAX_SAFE_INTEGER)), 'Size of a partition above which its oldest segments are deleted'),
+  logFlush: setting(
+    'log.flush',
+    'always',
+    oneOf('always', 'interval', 'os'),
+    'When an acknowledged write is on disk: `always` before the answer, `interval` within `log.flush_interval_ms`, `os` when the operating system writes it'
+  ),
+  logFlushIntervalMs: setting(
+    'log.flush_interval_ms',
+    '1s',
+    duration(1),
+    'Longest time between syncs with `log.flush: interval`'
+  ),
+  logInternalFlush: setting(
+    'log.internal_flush',
+    'always',
+    oneOf('always', 'interval', 'os'),
+    'As `log.flush`, for the topics in which the cluster keeps consumer groups, their offsets and transactions'
+  ),
+  logSegmentBytes: setting(
+    'log.segment_bytes',
+    '1GiB',
+    size(1024, maxInt32),
+    'Size at which a segment file is closed and a new one started'
+  ),
+  logIndexIntervalBytes: setting(
+    'log.index_interval_bytes',
+    '4KiB',
+    size(64, maxInt32),
+    'Bytes of log per entry of the offset and time indexes'
+  ),
+  logCheckRecords: setting(
+    'log.check_records',
+    true,
+    boolean,
+    'Refuse batches with malformed records; only some of the compressed batches are checked'
+  ),
+  logRetentionMs: setting(
+    'log.retention_ms',
+    '7d',
+    orUnlimited(duration(1)),
+    'A segment is deleted when its newest record is older than this'
+  ),
+  logRetentionBytes: setting(
+    'log.retention_bytes',
+    -1,
+    orUnlimited(size(0, Number.MAX_SAFE_INTEGER)),
+    'Size of a partition above which its oldest segments are deleted'
+  ),
 
-  performanceWriteCacheBytes: setting('performance.write_cache_size', '16MiB', size(2 ** 20, 2 ** 40), 'Total memory for writes on their way to disk and for the newest records'),
-  performanceReadCacheBytes: setting('performance.read_cache_size', '64MiB', size(2 ** 20, 2 ** 40), 'Total memory for data that is read from disk for clients'),
-  connectionIdleTimeoutMs: setting('performance.connection_idle_timeout', '10m', duration(1000), 'Time after which an idle connection is closed. Keep it above the 9 minutes after which clients close idle connections themselves'),
-  performanceMaxBatchSize: setting('performance.max_batch_size', 500, integer(1, 1_000_000), 'Entries per message to a follower', never('`performance.max_batch_bytes` alone limits these messages')),
-  performanceMaxBatchBytes: setting('performance.max_batch_bytes', '1MiB', size(1024, maxInt32), 'Bytes per message to a follower'),
-  performanceBatchTimeoutMs: setting('performance.batch_timeout', '10ms', duration(0), 'Longest wait for more entries before a message to a follower', never('the leader sends at once, and what arrives meanwhile goes together in the next message')),
-  performanceConnectionPoolSize: setting('performance.connection_pool_size', 100, integer(1, 100_000), 'Connections to other brokers', never('each thread has one connection to every other broker')),
+  performanceWriteCacheBytes: setting(
+    'performance.write_cache_size',
+    '16MiB',
+    size(2 ** 20, 2 ** 40),
+    'Total memory for writes on their way to disk and for the newest records'
+  ),
+  performanceReadCacheBytes: setting(
+    'performance.read_cache_size',
+    '64MiB',
+    size(2 ** 20, 2 ** 40),
+    'Total memory for data that is read from disk for clients'
+  ),
+  connectionIdleTimeoutMs: setting(
+    'performance.connection_idle_timeout',
+    '10m',
+    duration(1000),
+    'Time after which an idle connection is closed. Keep it above the 9 minutes after which clients close idle connections themselves'
+  ),
+  performanceMaxBatchSize: setting(
+    'performance.max_batch_size',
+    500,
+    integer(1, 1_000_000),
+    'Entries per message to a follower',
+    never('`performance.max_batch_bytes` alone limits these messages')
+  ),
+  performanceMaxBatchBytes: setting(
+    'performance.max_batch_bytes',
+    '1MiB',
+    size(1024, maxInt32),
+    'Bytes per message to a follower'
+  ),
+  performanceBatchTimeoutMs: setting(
+    'performance.batch_timeout',
+    '10ms',
+    duration(0),
+    'Longest wait for more entries before a message to a follower',
+    never('the leader sends at once, and what arrives meanwhile goes together in the next message')
+  ),
+  performanceConnectionPoolSize: setting(
+    'performance.connection_pool_size',
+    100,
+    integer(1, 100_000),
+    'Connections to other brokers',
+    never('each thread has one connection to every other broker')
+  ),
 
-  loggingLevel: setting('logging.level', 'info', oneOf('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'), 'Lowest level of the log lines that are written'),
-  loggingFormat: setting('logging.format', 'auto', oneOf('auto', 'json', 'text'), 'Format of log lines; `auto`: text on a terminal, JSON elsewhere'),
+  loggingLevel: setting(
+    'logging.level',
+    'info',
+    oneOf('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),
+    'Lowest level of the log lines that are written'
+  ),
+  loggingFormat: setting(
+    'logging.format',
+    'auto',
+    oneOf('auto', 'json', 'text'),
+    'Format of log lines; `auto`: text on a terminal, JSON elsewhere'
+  ),
   loggingFile: setting('logging.file', '', path('a file, or empty'), 'Log file, instead of `ringmq.log` in `log_dir`'),
   loggingMaxBytes: setting('logging.max_size', 100, size(4096, 2 ** 40, 'MB'), 'Size at which the log file is rotated'),
-  loggingMaxBackups: setting('logging.max_backups', 10, integer(0, 10_000), 'Number of rotated log files that are kept'),
-  loggingMaxAgeMs: setting('logging.max_age', 30, duration(0, 'd'), 'Age at which a rotated log file is deleted; 0: never'),
+  loggingMaxBackups: setting(
+    'logging.max_backups',
+    10,
+    integer(0, 10_000),
+    'Number of rotated log files that are kept'
+  ),
+  loggingMaxAgeMs: setting(
+    'logging.max_age',
+    30,
+    duration(0, 'd'),
+    'Age at which a rotated log file is deleted; 0: never'
+  ),
   loggingCompress: setting('logging.compress', true, boolean, 'Compress rotated log files (gzip)'),
-  metricsTopics: setting('metrics.topics', 1000, integer(0, 10_000), 'Number of topics with metrics of their own; the totals include all topics'),
-  metricsTubes: setting('metrics.tubes', 1000, integer(0, 10_000), 'Number of tubes of the job queue with metrics of their own. 0: no such metrics'),
-  metricsGroupPartitions: setting('metrics.group_partitions', 10_000, integer(0, 50_000), 'Number of committed offsets for which the broker shows the lag of consumer groups; groups beyond it are left out. 0: no such metrics'),
+  metricsTopics: setting(
+    'metrics.topics',
+    1000,
+    integer(0, 10_000),
+    'Number of topics with metrics of their own; the totals include all topics'
+  ),
+  metricsTubes: setting(
+    'metrics.tubes',
+    1000,
+    integer(0, 10_000),
+    'Number of tubes of the job queue with metrics of their own. 0: no such metrics'
+  ),
+  metricsGroupPartitions: setting(
+    'metrics.group_partitions',
+    10_000,
+    integer(0, 50_000),
+    'Number of committed offsets for which the broker shows the lag of consumer groups; groups beyond it are left out. 0: no such metrics'
+  ),
 
-  raftAddr: setting('raft_addr', '', address, 'Address on which the broker listens for other brokers; required in a cluster'),
-  advertisedRaftAddr: setting('advertised_raft_addr', '', advertisedAddress, 'Address that other brokers connect to, if it differs; empty: `raft_addr`, with the host name if that is a wildcard'),
-  rack: setting('rack', '', text('a name, or empty'), 'Rack of the broker; the replicas of a partition are spread over racks'),
-  clusterName: setting('cluster_name', 'default', nodeName, 'Name of the cluster in etcd; clusters that share an etcd need different names'),
+  raftAddr: setting(
+    'raft_addr',
+    '',
+    address,
+    'Address on which the broker listens for other brokers; required in a cluster'
+  ),
+  advertisedRaftAddr: setting(
+    'advertised_raft_addr',
+    '',
+    advertisedAddress,
+    'Address that other brokers connect to, if it differs; empty: `raft_addr`, with the host name if that is a wildcard'
+  ),
+  rack: setting(
+    'rack',
+    '',
+    text('a name, or empty'),
+    'Rack of the broker; the replicas of a partition are spread over racks'
+  ),
+  clusterName: setting(
+    'cluster_name',
+    'default',
+    nodeName,
+    'Name of the cluster in etcd; clusters that share an etcd need different names'
+  ),
   enableFollowerRead: setting('enable_follower_read', false, boolean, 'Let followers answer fetch requests'),
   raftRttMs: setting('raft.rtt_millisecond', 50, duration(1), 'Length of a tick of the Raft clock'),
   raftHeartbeatRtt: setting('raft.heartbeat_rtt', 2, integer(1, 1000), 'Ticks between heartbeats'),
-  raftElectionRtt: setting('raft.election_rtt', 10, integer(2, 10_000), 'Ticks without a leader before an election; more than `raft.heartbeat_rtt`'),
-  defaultReplicationFactor: setting('default_replication_factor', 1, integer(1, 7), 'Replicas of a new topic whose creator gives no number'),
-  controllerVoters: setting('controller_voters', 3, integer(1, 5), 'Number of brokers that vote in the metadata group; the others are learners'),
-  brokerSessionMs: setting('broker_session_timeout', '6s', duration(500), 'Time without a sign of life after which a broker counts as down: it leads no partitions and gets no new ones'),
-  replicaLagMsMax: setting('replica_lag_max', '30s', duration(100), 'Time without having caught up with its leader after which a follower is no longer in sync'),
-  replicationThrottleBytes: setting('replication_throttle', -1, orUnlimited(size(2 ** 16, 2 ** 50)), 'Bytes per second that this broker reads from disk for followers that are not in sync, for all of them together'),
+  raftElectionRtt: setting(
+    'raft.election_rtt',
+    10,
+    integer(2, 10_000),
+    'Ticks without a leader before an election; more than `raft.heartbeat_rtt`'
+  ),
+  defaultReplicationFactor: setting(
+    'default_replication_factor',
+    1,
+    integer(1, 7),
+    'Replicas of a new topic whose creator gives no number'
+  ),
+  controllerVoters: setting(
+    'controller_voters',
+    3,
+    integer(1, 5),
+    'Number of brokers that vote in the metadata group; the others are learners'
+  ),
+  brokerSessionMs: setting(
+    'broker_session_timeout',
+    '6s',
+    duration(500),
+    'Time without a sign of life after which a broker counts as down: it leads no partitions and gets no new ones'
+  ),
+  replicaLagMsMax: setting(
+    'replica_lag_max',
+    '30s',
+    duration(100),
+    'Time without having caught up with its leader after which a follower is no longer in sync'
+  ),
+  replicationThrottleBytes: setting(
+    'replication_throttle',
+    -1,
+    orUnlimited(size(2 ** 16, 2 ** 50)),
+    'Bytes per second that this broker reads from disk for followers that are not in sync, for all of them together'
+  ),
   raftCheckQuorum: setting('raft.check_quorum', true, boolean, 'A leader that cannot reach a majority steps down'),
-  raftSnapshotEntries: setting('raft.snapshot_entries', 10000, integer(0, maxInt32), 'Metadata changes between two snapshots, if that is less than `raft.controller_snapshot_freq`; 0: not used'),
-  raftCompactionOverhead: setting('raft.compaction_overhead', 5000, integer(0, maxInt32), 'Metadata changes that the log keeps from before the older of two snapshots, for brokers that lag'),
-  raftMaxInMemLogBytes: setting('raft.max_in_mem_log_size', '64MiB', size(1024, 2 ** 40), 'Memory for entries that followers still need', never('`performance.write_cache_size` is the memory for the newest entries, and older ones are read from the disk')),
-  raftControllerGroupId: setting('raft.controller_group_id', 1, integer(1, maxInt32), 'Number of the metadata group', never('there is one such group, and it needs no number')),
-  raftControllerSnapshotFreq: setting('raft.controller_snapshot_freq', 1000, integer(1, maxInt32), 'Metadata changes between two snapshots'),
-  discoveryType: setting('discovery.type', 'memory', oneOf('memory', 'etcd'), 'How brokers find each other: `memory` by a list of their addresses, `etcd` by etcd'),
-  discoveryEndpoints: setting('discovery.endpoints', '', endpoints, 'With `memory`, the `raft_addr` of every broker that creates the cluster; with `etcd`, the addresses of etcd'),
-  discoveryTimeoutMs: setting('discovery.timeout', '5s', duration(1), 'Longest wait for an answer from etcd, or from another broker while joining a cluster'),
+  raftSnapshotEntries: setting(
+    'raft.snapshot_entries',
+    10000,
+    integer(0, maxInt32),
+    'Metadata changes between two snapshots, if that is less than `raft.controller_snapshot_freq`; 0: not used'
+  ),
+  raftCompactionOverhead: setting(
+    'raft.compaction_overhead',
+    5000,
+    integer(0, maxInt32),
+    'Metadata changes that the log keeps from before the older of two snapshots, for brokers that lag'
+  ),
+  raftMaxInMemLogBytes: setting(
+    'raft.max_in_mem_log_size',
+    '64MiB',
+    size(1024, 2 ** 40),
+    'Memory for entries that followers still need',
+    never('`performance.write_cache_size` is the memory for the newest entries, and older ones are read from the disk')
+  ),
+  raftControllerGroupId: setting(
+    'raft.controller_group_id',
+    1,
+    integer(1, maxInt32),
+    'Number of the metadata group',
+    never('there is one such group, and it needs no number')
+  ),
+  raftControllerSnapshotFreq: setting(
+    'raft.controller_snapshot_freq',
+    1000,
+    integer(1, maxInt32),
+    'Metadata changes between two snapshots'
+  ),
+  discoveryType: setting(
+    'discovery.type',
+    'memory',
+    oneOf('memory', 'etcd'),
+    'How brokers find each other: `memory` by a list of their addresses, `etcd` by etcd'
+  ),
+  discoveryEndpoints: setting(
+    'discovery.endpoints',
+    '',
+    endpoints,
+    'With `memory`, the `raft_addr` of every broker that creates the cluster; with `etcd`, the addresses of etcd'
+  ),
+  discoveryTimeoutMs: setting(
+    'discovery.timeout',
+    '5s',
+    duration(1),
+    'Longest wait for an answer from etcd, or from another broker while joining a cluster'
+  ),
 
-  compressionEnabled: setting('compression_enabled', false, boolean, 'Give new topics the setting `compression.type`, unless their creator chooses it: the broker then compresses what producers send uncompressed'),
-  compressionType: setting('compression_type', 'snappy', oneOf('gzip', 'zlib', 'snappy', 'lz4', 'zstd'), 'Codec of new topics with `compression_enabled`; `zlib` means `gzip`. In files also `performance.compression_type`', { alias: 'performance.compression_type' }),
-  compressionThresholdBytes: setting('compression_threshold', 1024, size(0, maxInt32), 'Size of the smallest batch that the broker compresses. In files also `performance.compression_threshold`', { alias: 'performance.compression_threshold' }),
-  deduplicationEnabled: setting('deduplication_enabled', false, boolean, 'Give new topics the setting `ringmq.dedup=content`, unless their creator chooses it: messages with the same key and value are then stored once'),
-  deduplicationTtlMs: setting('deduplication_ttl', 24, duration(1, 'h'), 'How long messages are remembered in topics with `ringmq.dedup` and without `ringmq.dedup.ttl.ms`'),
-  deduplicationMaxSize: setting('deduplication_max_size', 100000, integer(1, maxInt32), 'Number of messages that a partition remembers in topics with `ringmq.dedup` and without `ringmq.dedup.max`; at most 500,000')
+  compressionEnabled: setting(
+    'compression_enabled',
+    false,
+    boolean,
+    'Give new topics the setting `compression.type`, unless their creator chooses it: the broker then compresses what producers send uncompressed'
+  ),
+  compressionType: setting(
+    'compression_type',
+    'snappy',
+    oneOf('gzip', 'zlib', 'snappy', 'lz4', 'zstd'),
+    'Codec of new topics with `compression_enabled`; `zlib` means `gzip`. In files also `performance.compression_type`',
+    { alias: 'performance.compression_type' }
+  ),
+  compressionThresholdBytes: setting(
+    'compression_threshold',
+    1024,
+    size(0, maxInt32),
+    'Size of the smallest batch that the broker compresses. In files also `performance.compression_threshold`',
+    { alias: 'performance.compression_threshold' }
+  ),
+  deduplicationEnabled: setting(
+    'deduplication_enabled',
+    false,
+    boolean,
+    'Give new topics the setting `ringmq.dedup=content`, unless their creator chooses it: messages with the same key and value are then stored once'
+  ),
+  deduplicationTtlMs: setting(
+    'deduplication_ttl',
+    24,
+    duration(1, 'h'),
+    'How long messages are remembered in topics with `ringmq.dedup` and without `ringmq.dedup.ttl.ms`'
+  ),
+  deduplicationMaxSize: setting(
+    'deduplication_max_size',
+    100000,
+    integer(1, maxInt32),
+    'Number of messages that a partition remembers in topics with `ringmq.dedup` and without `ringmq.dedup.max`; at most 500,000'
+  )
 } as const satisfies Record<string, Setting>
 
 export type SettingName = keyof typeof settings
@@ -97,7 +404,8 @@ export type BrokerConfig = Values<typeof settings>
 
 export const settingNames = Object.keys(settings) as readonly SettingName[]
 export const settingFlag = (name: SettingName): string => '--' + settings[name].key.replaceAll(/[._]/g, '-')
-export const settingVariable = (name: SettingName): string => 'RINGMQ_' + settings[name].key.replaceAll('.', '_').toUpperCase()
+export const settingVariable = (name: SettingName): string =>
+  'RINGMQ_' + settings[name].key.replaceAll('.', '_').toUpperCase()
 /** Names the brokers that client commands ask first. */
 export const brokerVariable = 'RINGMQ_BROKER'
 const nameByVariable = new Map(settingNames.map(name => [settingVariable(name), name]))
@@ -121,16 +429,30 @@ export interface LoadedConfig {
 export function loadConfig (sources: ConfigSources): LoadedConfig {
   const problems: string[] = []
   const warnings: string[] = []
-  const given = sources.file === undefined ? new Map<string, Given>() : readConfigFile(sources.file, settings, problems, warnings)
+  const given = sources.file === undefined
+    ? new Map<string, Given>()
+    : readConfigFile(sources.file, settings, problems, warnings)
   readEnvironment(sources.environment ?? {}, given)
   for (const [name, value] of Object.entries(sources.flags ?? {})) {
-    if (value !== undefined) given.set(name, { value, from: settingFlag(name as SettingName), typed: settingFlag(name as SettingName) })
+    if (value !== undefined) {
+      given.set(name, { value, from: settingFlag(name as SettingName), typed: settingFlag(name as SettingName) })
+    }
   }
   const config = check(given, problems)
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
-  warnings.push(...unknownVariables(sources.environment ?? {}), ...unusedSettings(places), ...doubtfulValues(settings, given, config))
+  warnings.push(
+    ...unknownVariables(sources.environment ?? {}),
+    ...unusedSettings(places),
+    ...doubtfulValues(settings, given, config)
+  )
   const bindAddr = given.get('bindAddr')
-  if (bindAddr?.value === '') warnings.push(`${bindAddr.typed ?? settings.bindAddr.key}: empty, so the broker listens on all networks; to say that, write 0.0.0.0`)
+  if (bindAddr?.value === '') {
+    warnings.push(
+      `${
+        bindAddr.typed ?? settings.bindAddr.key
+      }: empty, so the broker listens on all networks; to say that, write 0.0.0.0`
+    )
+  }
   return { config, given: places, warnings }
 }
 
@@ -145,7 +467,9 @@ export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {
   const given = new Map<string, Given>()
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(settings, name)) problems.push(`${name}: unknown option${suggestion(name, settingNames)}`)
-    else if (value !== undefined) given.set(name, { value: withUnit(value, settings[name as SettingName].unit), from: `option ${name}` })
+    else if (value !== undefined) {
+      given.set(name, { value: withUnit(value, settings[name as SettingName].unit), from: `option ${name}` })
+    }
   }
   return check(given, problems)
 }
@@ -154,7 +478,9 @@ export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {
 function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   return [...given].flatMap(([name, from]) => {
     const { key, unused }: Setting = settings[name]
-    return unused === undefined ? [] : [`${key} (from ${from}) is accepted but ${withoutEffect(unused).replaceAll('`', '')}`]
+    return unused === undefined
+      ? []
+      : [`${key} (from ${from}) is accepted but ${withoutEffect(unused).replaceAll('`', '')}`]
   })
 }
 
@@ -166,25 +492,41 @@ export function optionWarnings (options: object): string[] {
   return [...unusedSettings(places), ...doubtfulValues(settings, given, {})]
 }
 
-const withUnit = (value: unknown, unit: string | undefined): unknown => typeof value === 'number' && value >= 0 && unit !== undefined ? `${value}${unit}` : value
+const withUnit = (value: unknown, unit: string | undefined): unknown =>
+  typeof value === 'number' && value >= 0 && unit !== undefined ? `${value}${unit}` : value
 
 function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerConfig {
   const config = checkValues(settings, given, problems)
   const { raftHeartbeatRtt: heartbeat, raftElectionRtt: election } = config
   // What is wrong by itself has no value here.
-  if (election <= heartbeat) problems.push(`raft.election_rtt: ${election} is not allowed; allowed: more than raft.heartbeat_rtt, which is ${heartbeat}`)
+  if (election <= heartbeat) {
+    problems.push(
+      `raft.election_rtt: ${election} is not allowed; allowed: more than raft.heartbeat_rtt, which is ${heartbeat}`
+    )
+  }
   if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
   if (problems.length > 0) throw new ConfigError(problems)
   return config
 }
 
-function checkDiscovery ({ discoveryType, discoveryEndpoints, raftAddr, dataDir }: BrokerConfig, problems: string[]): void {
+function checkDiscovery (
+  { discoveryType, discoveryEndpoints, raftAddr, dataDir }: BrokerConfig,
+  problems: string[]
+): void {
   const byEtcd = discoveryType === 'etcd'
-  if (byEtcd && discoveryEndpoints.length === 0) problems.push('discovery.endpoints: "" is not allowed; allowed: at least one address of etcd, as discovery.type is etcd')
+  if (byEtcd && discoveryEndpoints.length === 0) {
+    problems.push(
+      'discovery.endpoints: "" is not allowed; allowed: at least one address of etcd, as discovery.type is etcd'
+    )
+  }
   if (!byEtcd && discoveryEndpoints.length === 0) return
   const cause = `as ${byEtcd ? 'discovery.type is etcd' : 'discovery.endpoints names other brokers'}`
   if (raftAddr === '') problems.push(`raft_addr: "" is not allowed; allowed: HOST:PORT, ${cause}`)
-  if (dataDir === 'memory') problems.push(`data_dir: "memory" is not allowed; allowed: a folder, ${cause}: a broker that forgets what it voted for must not vote`)
+  if (dataDir === 'memory') {
+    problems.push(
+      `data_dir: "memory" is not allowed; allowed: a folder, ${cause}: a broker that forgets what it voted for must not vote`
+    )
+  }
 }
 
 /** What Kubernetes sets in every container for a service of this name: no settings of ours. */
@@ -193,13 +535,22 @@ const serviceVariable = /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TC
 function readEnvironment (environment: Readonly<Record<string, string | undefined>>, given: Map<string, Given>): void {
   for (const [variable, value] of Object.entries(environment)) {
     const name = nameByVariable.get(variable)
-    if (name !== undefined && value !== undefined) given.set(name, { value, from: `environment ${variable}`, typed: variable })
+    if (name !== undefined && value !== undefined) {
+      given.set(name, { value, from: `environment ${variable}`, typed: variable })
+    }
   }
 }
 
 /** Returns a line for each variable that begins with `RINGMQ_` and that neither a broker nor a client command reads. */
 export function unknownVariables (environment: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(environment)
-    .filter(([variable, value]) => variable.startsWith('RINGMQ_') && variable !== brokerVariable && !nameByVariable.has(variable) && !serviceVariable.test(`${variable}=${value}`))
-    .map(([variable]) => `${variable}: unknown environment variable, ignored${suggestion(variable, [...nameByVariable.keys(), brokerVariable])}`)
+    .filter(([variable, value]) =>
+      variable.startsWith('RINGMQ_') && variable !== brokerVariable && !nameByVariable.has(variable) &&
+      !serviceVariable.test(`${variable}=${value}`)
+    )
+    .map(([variable]) =>
+      `${variable}: unknown environment variable, ignored${
+        suggestion(variable, [...nameByVariable.keys(), brokerVariable])
+      }`
+    )
 }

@@ -15,8 +15,8 @@ export interface ValueRange {
 }
 
 export type ReadValue =
-  | { readonly value: string, readonly problem?: undefined }
-  | { readonly problem: string, readonly value?: undefined }
+  { readonly value: string, readonly problem?: undefined } |
+  { readonly problem: string, readonly value?: undefined }
 
 const longMax = 2n ** 63n - 1n
 const intMax = 2n ** 31n - 1n
@@ -28,11 +28,18 @@ export function readValue (text: string, range: ValueRange): ReadValue {
   const trimmed = trim(text)
   switch (range.type) {
     case 'int':
-    case 'long': return readWhole(trimmed, range)
-    case 'double': return readDecimal(trimmed, range)
-    case 'boolean': return (range.values ?? ['true', 'false']).includes(trimmed.toLowerCase()) ? { value: trimmed.toLowerCase() } : refusal(range)
-    case 'string': return range.values?.includes(trimmed) === false ? refusal(range) : { value: trimmed }
-    case 'list': return readList(trimmed, range)
+    case 'long':
+      return readWhole(trimmed, range)
+    case 'double':
+      return readDecimal(trimmed, range)
+    case 'boolean':
+      return (range.values ?? ['true', 'false']).includes(trimmed.toLowerCase())
+        ? { value: trimmed.toLowerCase() }
+        : refusal(range)
+    case 'string':
+      return range.values?.includes(trimmed) === false ? refusal(range) : { value: trimmed }
+    case 'list':
+      return readList(trimmed, range)
   }
 }
 
@@ -65,7 +72,9 @@ function readDecimal (text: string, range: ValueRange): ReadValue {
 function readList (text: string, range: ValueRange): ReadValue {
   const { values, element } = range
   const elements = listElements(text)
-  const isGood = elements.every(item => (values === undefined || values.includes(item)) && (element === undefined || element.shape.test(item)))
+  const isGood = elements.every(item =>
+    (values === undefined || values.includes(item)) && (element === undefined || element.shape.test(item))
+  )
   return isGood ? { value: [...new Set(elements)].join(',') } : refusal(range)
 }
 
@@ -76,11 +85,16 @@ export function allowedValues (range: ValueRange): string {
   const { type, min, max, values, element } = range
   switch (type) {
     case 'int':
-    case 'long': return `whole numbers from ${wholeRange(range).join(' to ')}`
-    case 'double': return `numbers from ${min} to ${max}`
-    case 'boolean': return values === undefined ? 'true, false' : values.join(', ')
-    case 'string': return values === undefined ? 'any text' : values.join(', ')
-    case 'list': return element?.words ?? `${values?.join(', ')}, or nothing`
+    case 'long':
+      return `whole numbers from ${wholeRange(range).join(' to ')}`
+    case 'double':
+      return `numbers from ${min} to ${max}`
+    case 'boolean':
+      return values === undefined ? 'true, false' : values.join(', ')
+    case 'string':
+      return values === undefined ? 'any text' : values.join(', ')
+    case 'list':
+      return element?.words ?? `${values?.join(', ')}, or nothing`
   }
 }
 

@@ -2,7 +2,14 @@
 import * as v from 'valibot'
 import { formatAddress, isHost, isWildcard, parseAddress } from '../address.ts'
 import { expandHome, homeWarning } from './home-path.ts'
-import { type DurationUnit, durationWarning, parseDuration, parseSize, retentionWarning, type SizeUnit } from '../text/units.ts'
+import {
+  type DurationUnit,
+  durationWarning,
+  parseDuration,
+  parseSize,
+  retentionWarning,
+  type SizeUnit
+} from '../text/units.ts'
 
 /** A kind of value: how it is checked and, in words, what is allowed. */
 export interface Kind<T> {
@@ -33,10 +40,14 @@ export interface Unused {
   readonly instead: string
 }
 /** For a user who sets it. */
-export const withoutEffect = ({ until, instead }: Unused): string => `has no effect${until === 'later' ? ' yet' : ''}: ${instead}`
+export const withoutEffect = ({ until, instead }: Unused): string =>
+  `has no effect${until === 'later' ? ' yet' : ''}: ${instead}`
 
 /** Brings a value into the form that `schema` checks. */
-const prepared = <T>(prepare: (value: unknown) => unknown, schema: v.GenericSchema<unknown, T>): v.GenericSchema<unknown, T> =>
+const prepared = <T>(
+  prepare: (value: unknown) => unknown,
+  schema: v.GenericSchema<unknown, T>
+): v.GenericSchema<unknown, T> =>
   // An object is none of our values, and may not even be readable as text.
   v.pipe(v.unknown(), v.transform(value => typeof value === 'object' ? value : prepare(value)), schema)
 const wholeNumber = (min: number, max: number): v.GenericSchema<unknown, number> =>
@@ -44,41 +55,74 @@ const wholeNumber = (min: number, max: number): v.GenericSchema<unknown, number>
 
 const numberAsText = (value: unknown): unknown => typeof value === 'number' ? String(value) : value
 export const text = (allowed: string, lengthMin = 0): Kind<string> => ({
-  schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.minLength(lengthMin), v.maxLength(4096))), allowed, isText: true
+  schema: prepared(
+    numberAsText,
+    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.minLength(lengthMin), v.maxLength(4096))
+  ),
+  allowed,
+  isText: true
 })
 /** The path of a file or folder, in which `~` stands for the home folder. */
 export const path = (allowed: string, lengthMin = 0): Kind<string> => {
   const { schema, ...kind } = text(allowed, lengthMin)
-  return { ...kind, schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value)), v.transform(expandHome)), isPath: true }
+  return {
+    ...kind,
+    schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value)), v.transform(expandHome)),
+    isPath: true
+  }
 }
-export const nodeName: Kind<string> = { schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.regex(/^[\w.-]{1,128}$/))), allowed: '1 to 128 letters, digits, ".", "_" or "-"', isText: true }
+export const nodeName: Kind<string> = {
+  schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.regex(/^[\w.-]{1,128}$/))),
+  allowed: '1 to 128 letters, digits, ".", "_" or "-"',
+  isText: true
+}
 export const boolean: Kind<boolean> = {
-  schema: prepared(value => ({ true: true, yes: true, on: true, 1: true, false: false, no: false, off: false, 0: false })[String(value).trim().toLowerCase()], v.boolean() as v.GenericSchema<unknown, boolean>),
+  schema: prepared(
+    value =>
+      ({ true: true, yes: true, on: true, 1: true, false: false, no: false, off: false, 0: false })[
+        String(value).trim().toLowerCase()
+      ],
+    v.boolean() as v.GenericSchema<unknown, boolean>
+  ),
   allowed: 'true or false'
 }
 export const integer = (min: number, max: number): Kind<number> => ({
-  schema: prepared(value => typeof value === 'string' && /^-?\d+$/.test(value.trim()) ? Number(value) : value, wholeNumber(min, max)),
+  schema: prepared(
+    value => typeof value === 'string' && /^-?\d+$/.test(value.trim()) ? Number(value) : value,
+    wholeNumber(min, max)
+  ),
   allowed: `a whole number from ${min} to ${max}`
 })
 export const duration = (minMs: number, bare: DurationUnit = 'ms'): Kind<number> => ({
   unit: 'ms',
   schema: prepared(value => parseDuration(value, bare), wholeNumber(minMs, Number.MAX_SAFE_INTEGER)),
-  allowed: `a duration such as 10ms, 5s, 5m, 24h or 7d (a number alone counts in ${bare})${minMs > 0 ? `, at least ${minMs} ms` : ''}`
+  allowed: `a duration such as 10ms, 5s, 5m, 24h or 7d (a number alone counts in ${bare})${
+    minMs > 0 ? `, at least ${minMs} ms` : ''
+  }`
 })
 export const size = (minBytes: number, maxBytes: number, bare: SizeUnit = 'B'): Kind<number> => ({
   unit: 'B',
   schema: prepared(value => parseSize(value, bare), wholeNumber(minBytes, maxBytes)),
-  allowed: `a size such as 64KiB, 1MiB or 1GiB (a number alone counts in ${bare}), from ${minBytes} to ${maxBytes} bytes`
+  allowed:
+    `a size such as 64KiB, 1MiB or 1GiB (a number alone counts in ${bare}), from ${minBytes} to ${maxBytes} bytes`
 })
 /** -1 stands for "no limit", as it does in Kafka's topic settings. */
 export const orUnlimited = (kind: Kind<number>): Kind<number> => ({
   ...kind,
-  schema: prepared(value => String(value) === 'unlimited' || Number(value) === -1 ? -1 : value, v.union([v.literal(-1), kind.schema]) as v.GenericSchema<unknown, number>),
+  schema: prepared(
+    value => String(value) === 'unlimited' || Number(value) === -1 ? -1 : value,
+    v.union([v.literal(-1), kind.schema]) as v.GenericSchema<unknown, number>
+  ),
   allowed: `${kind.allowed}, or -1 for no limit`
 })
 export const oneOf = <const T extends string>(...values: readonly T[]): Kind<T> => ({
-  schema: prepared(value => typeof value === 'string' ? value.trim().toLowerCase() : value, v.picklist(values) as unknown as v.GenericSchema<unknown, T>),
-  allowed: `one of ${values.filter(value => value !== '').join(', ')}${(values as readonly string[]).includes('') ? ', or empty' : ''}`
+  schema: prepared(
+    value => typeof value === 'string' ? value.trim().toLowerCase() : value,
+    v.picklist(values) as unknown as v.GenericSchema<unknown, T>
+  ),
+  allowed: `one of ${values.filter(value => value !== '').join(', ')}${
+    (values as readonly string[]).includes('') ? ', or empty' : ''
+  }`
 })
 /** In one spelling, `http://` taken away; what is no address stays as it is, for {@link addressShape} to refuse. */
 const canonical = (text: string): string => {
@@ -88,45 +132,89 @@ const canonical = (text: string): string => {
 const addressShape = v.check((text: string) => parseAddress(text) !== undefined)
 /** An address without port. Brackets around an IPv6 address are removed. `empty` is what an empty value stands for. */
 const host = (isAllowed: (host: string) => boolean, allowed: string, empty = ''): Kind<string> => ({
-  schema: prepared(value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') || empty : value,
-    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.check(isAllowed))),
+  schema: prepared(
+    value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') || empty : value,
+    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.check(isAllowed))
+  ),
   allowed
 })
-export const bindHost = host(isHost, 'an IP address or host name, without port; empty: 0.0.0.0, all networks', '0.0.0.0')
+export const bindHost = host(
+  isHost,
+  'an IP address or host name, without port; empty: 0.0.0.0, all networks',
+  '0.0.0.0'
+)
 const reachable = 'a host name or IP address that others can reach, so not 0.0.0.0 or ::'
-export const advertisedHost = host(text => text === '' || (isHost(text) && !isWildcard(text)), `${reachable}, without port (advertised_port has it) and without PLAINTEXT://, or empty`)
+export const advertisedHost = host(
+  text => text === '' || (isHost(text) && !isWildcard(text)),
+  `${reachable}, without port (advertised_port has it) and without PLAINTEXT://, or empty`
+)
 /** Empty, or an address that others can connect to. */
 export const advertisedAddress: Kind<string> = {
-  schema: prepared(value => typeof value === 'string' ? canonical(value.trim()) : value,
-    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.check(text => text === '' || !isWildcard(parseAddress(text)?.host ?? '::')))),
+  schema: prepared(
+    value => typeof value === 'string' ? canonical(value.trim()) : value,
+    v.pipe(
+      v.string() as v.GenericSchema<unknown, string>,
+      v.check(text => text === '' || !isWildcard(parseAddress(text)?.host ?? '::'))
+    )
+  ),
   allowed: `HOST:PORT with ${reachable}, or empty`
 }
 /** Empty, or one address. */
 export const address: Kind<string> = {
-  schema: prepared(value => typeof value === 'string' ? canonical(value.trim()) : value,
-    v.union([v.literal(''), v.pipe(v.string(), addressShape)]) as unknown as v.GenericSchema<unknown, string>),
+  schema: prepared(
+    value => typeof value === 'string' ? canonical(value.trim()) : value,
+    v.union([v.literal(''), v.pipe(v.string(), addressShape)]) as unknown as v.GenericSchema<unknown, string>
+  ),
   allowed: 'HOST:PORT with a port from 1 to 65535 (an IPv6 address in brackets), or empty'
 }
 export const endpoints: Kind<readonly string[]> = {
-  schema: prepared(value => (typeof value === 'string' ? value.split(',') : value),
-    v.pipe(v.unknown(), v.transform(value => Array.isArray(value) ? value.map(item => typeof item === 'string' ? canonical(item.trim()) : item).filter(item => item !== '') : value),
-      v.array(v.pipe(v.string(), addressShape)), v.maxLength(1000)) as unknown as v.GenericSchema<unknown, readonly string[]>),
+  schema: prepared(
+    value => (typeof value === 'string' ? value.split(',') : value),
+    v.pipe(
+      v.unknown(),
+      v.transform(value =>
+        Array.isArray(value)
+          ? value.map(item => typeof item === 'string' ? canonical(item.trim()) : item).filter(item => item !== '')
+          : value
+      ),
+      v.array(v.pipe(v.string(), addressShape)),
+      v.maxLength(1000)
+    ) as unknown as v.GenericSchema<unknown, readonly string[]>
+  ),
   allowed: 'a list of HOST:PORT (IPv6 addresses in brackets, no TLS), or one text with commas'
 }
 /** Addresses that may lack their port. */
 export const brokers: Kind<readonly string[]> = {
-  schema: prepared(value => typeof value === 'string' ? value.split(',').map(part => part.trim()).filter(part => part !== '') : value,
-    v.pipe(v.array(v.pipe(v.string(), v.trim(), v.check(text => parseAddress(text) !== undefined || parseAddress(`${text}:1`) !== undefined))) as unknown as v.GenericSchema<unknown, readonly string[]>,
-      v.minLength(1), v.maxLength(1000))),
+  schema: prepared(
+    value => typeof value === 'string' ? value.split(',').map(part => part.trim()).filter(part => part !== '') : value,
+    v.pipe(
+      v.array(
+        v.pipe(
+          v.string(),
+          v.trim(),
+          v.check(text => parseAddress(text) !== undefined || parseAddress(`${text}:1`) !== undefined)
+        )
+      ) as unknown as v.GenericSchema<unknown, readonly string[]>,
+      v.minLength(1),
+      v.maxLength(1000)
+    )
+  ),
   allowed: 'a list of HOST or HOST:PORT (IPv6 addresses in brackets), or one text with commas'
 }
 
 export const maxInt32 = 2 ** 31 - 1
-export const setting = <T>(key: string, fallback: Setting['fallback'], kind: Kind<T>, meaning: string, more: Pick<Setting, 'alias' | 'unused'> = {}): Setting<T> =>
-  ({ key, fallback, ...kind, meaning, ...more })
+export const setting = <T>(
+  key: string,
+  fallback: Setting['fallback'],
+  kind: Kind<T>,
+  meaning: string,
+  more: Pick<Setting, 'alias' | 'unused'> = {}
+): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
 
 /** Checked values by setting name. */
-export type Values<Settings extends Record<string, Setting>> = { readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer T> ? T : never }
+export type Values<Settings extends Record<string, Setting>> = {
+  readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer T> ? T : never
+}
 
 export interface Given {
   readonly value: unknown
@@ -148,34 +236,54 @@ export class ConfigError extends Error {
 }
 
 /** For `"C:\temp"`: the tab in it looks like what was typed. */
-const hintOn = (value: unknown): string => typeof value === 'string' && /\p{Cc}/u.test(value) ? '; \\t, \\n and the like have a meaning in double quotes: write a Windows path in single quotes, or with /' : ''
+const hintOn = (value: unknown): string =>
+  typeof value === 'string' && /\p{Cc}/u.test(value)
+    ? '; \\t, \\n and the like have a meaning in double quotes: write a Windows path in single quotes, or with /'
+    : ''
 
 const secondMs = 1000
 /** A number without a unit below this was hardly meant in milliseconds where seconds are usual. */
 const doubtfulMs = 100
 
 /** Returns a line for each value that was probably meant otherwise: `timeout: 5` in a file, `6M`, a folder named `~`. */
-export function doubtfulValues (settings: Record<string, Setting>, given: ReadonlyMap<string, Given>, values: Readonly<Record<string, unknown>>): string[] {
+export function doubtfulValues (
+  settings: Record<string, Setting>,
+  given: ReadonlyMap<string, Given>,
+  values: Readonly<Record<string, unknown>>
+): string[] {
   return [...given].flatMap(([name, { value, from, typed }]) => {
     const { key, unit, fallback, isPath } = settings[name]!
     const warning = isPath === true
       ? homeWarning(String(value))
-      : unit === 'ms' ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined) : undefined
+      : unit === 'ms'
+      ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined)
+      : undefined
     if (warning !== undefined) return [`${typed ?? `${key} (from ${from})`}: ${warning}`]
-    const isDoubtful = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) && values[name] === Number(value) &&
+    const isDoubtful = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) &&
+      values[name] === Number(value) &&
       Number(value) > 0 && Number(value) < doubtfulMs && (parseDuration(fallback) ?? 0) >= secondMs
     return isDoubtful ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []
   })
 }
 
 /** Returns every setting's value, given or default, and appends a line to `problems` for each that is not allowed. */
-export function checkValues<Settings extends Record<string, Setting>> (settings: Settings, given: ReadonlyMap<string, Given>, problems: string[]): Values<Settings> {
+export function checkValues<Settings extends Record<string, Setting>> (
+  settings: Settings,
+  given: ReadonlyMap<string, Given>,
+  problems: string[]
+): Values<Settings> {
   const values: Record<string, unknown> = {}
   for (const [name, { schema, fallback, key, allowed }] of Object.entries(settings)) {
     const { value, from, typed } = given.get(name) ?? { value: fallback, from: 'default' }
     const result = v.safeParse(schema, value)
     if (result.success) values[name] = result.output
-    else problems.push(`${typed ?? key}: ${JSON.stringify(value)} ${typed === undefined ? `(from ${from}) ` : ''}is not allowed; allowed: ${allowed}${hintOn(value)}`)
+    else {
+      problems.push(
+        `${typed ?? key}: ${JSON.stringify(value)} ${
+          typed === undefined ? `(from ${from}) ` : ''
+        }is not allowed; allowed: ${allowed}${hintOn(value)}`
+      )
+    }
   }
   return values as Values<Settings>
 }

@@ -27,54 +27,379 @@ const never = String(2n ** 63n - 1n)
 const replicas = { shape: /^(\*|\d+:\d+)$/, words: '* or a list of PARTITION:BROKER' }
 const compacted = 'Applies to compacted topics, which RingMQ does not support yet.'
 const tiered = 'Applies to tiered storage, which RingMQ does not support yet.'
-const throttled = 'Selects replicas for Kafka\'s replication throttle, which RingMQ does not have; `replication_throttle` limits all replicas that are behind.'
+const throttled =
+  "Selects replicas for Kafka's replication throttle, which RingMQ does not have; `replication_throttle` limits all replicas that are behind."
 
 export const topicSettings: readonly TopicSetting[] = [
-  { name: 'cleanup.policy', type: 'list', values: ['delete'], fallback: 'delete', brokerWide: 'log.cleanup.policy', doc: 'What happens to old segments; an empty list keeps them for ever.', reason: 'topics cannot be compacted yet' },
-  { name: 'retention.ms', type: 'long', min: -1, fallback: { setting: 'logRetentionMs' }, brokerWide: 'log.retention.ms', doc: 'Age in milliseconds above which a closed segment is deleted; -1 keeps everything.' },
-  { name: 'retention.bytes', type: 'long', fallback: { setting: 'logRetentionBytes' }, brokerWide: 'log.retention.bytes', doc: 'Bytes of a partition above which its oldest closed segments are deleted; below 0 there is no limit.' },
-  { name: 'segment.bytes', type: 'int', min: 64 * 1024, fallback: { setting: 'logSegmentBytes' }, brokerWide: 'log.segment.bytes', doc: 'Bytes after which a partition goes on in a new segment.' },
-  { name: 'segment.ms', type: 'long', min: 1, fallback: '604800000', brokerWide: 'log.roll.ms', doc: 'Age in milliseconds at which a segment is closed, so that retention can reach it. The broker looks about once a minute.' },
-  { name: 'max.message.bytes', type: 'int', min: 0, fallback: { setting: 'messageMaxBytes' }, brokerWide: 'message.max.bytes', doc: 'Largest record batch a producer may send, in bytes.' },
-  { name: 'min.insync.replicas', type: 'int', min: 1, fallback: '1', brokerWide: 'min.insync.replicas', doc: 'Replicas that must hold a batch before acks=all is answered. A topic cannot ask for more than it has.' },
-  { name: 'ringmq.flush', type: 'string', values: ['always', 'interval', 'os'], fallback: { setting: 'logFlush' }, brokerWide: 'log.flush', doc: 'When an acknowledged batch is on disk: before the answer, within `log.flush_interval_ms`, or when the system writes it. Overrides `flush.messages` and `flush.ms`.' },
-  { name: 'ringmq.delay', type: 'boolean', fallback: 'false', doc: 'Whether headers of a message can delay it. Such a topic cannot be compacted.' },
-  { name: 'ringmq.delay.max', type: 'long', min: 1, max: 3650 * dayMs, fallback: String(40 * dayMs), doc: 'Longest delay of a message in milliseconds. The default is 40 days, the maximum ten years.' },
-  { name: 'ringmq.pending.max', type: 'int', min: 1, max: 10_000_000, fallback: '1000000', doc: 'How many delayed and half messages one partition holds; further ones are refused.' },
-  { name: 'ringmq.half.timeout.ms', type: 'long', min: 0, max: dayMs, fallback: '30000', doc: 'How long in milliseconds a producer has for the decision about a half message before its group is asked, unless the message says so itself.' },
-  { name: 'ringmq.half.check.interval.ms', type: 'long', min: 100, max: dayMs, fallback: '60000', doc: 'After how many milliseconds a group is asked again about a half message that it has not decided.' },
-  { name: 'ringmq.half.check.max', type: 'int', min: 1, max: 1000, fallback: '15', doc: 'How often a group is asked about a half message. After that the message is in doubt, and an operator decides it.' },
-  { name: 'ringmq.retry.of', type: 'string', fallback: '', doc: 'TOPIC/GROUP, in topics that hold the failed messages of a group: which ones these are. The SDK sets it, and refuses a topic of another group.' },
-  { name: 'ringmq.dedup', type: 'string', values: ['off', 'id', 'content'], fallback: 'off', doc: 'Whether a message that comes again is left out: never, by its header `ringmq-id`, or by its key and value.' },
-  { name: 'ringmq.dedup.ttl.ms', type: 'long', min: 1, max: 365 * dayMs, fallback: { setting: 'deduplicationTtlMs' }, doc: 'For how long in milliseconds after a message its repetitions are left out, with `ringmq.dedup`.' },
-  { name: 'ringmq.dedup.max', type: 'int', min: 1, max: dedupMessagesMax, fallback: { setting: 'deduplicationMaxSize' }, doc: 'How many messages a partition remembers for `ringmq.dedup`, with 40 to 80 bytes of memory for each. With one more, the oldest is forgotten.' },
-  { name: 'flush.messages', type: 'long', min: 1, fallback: never, brokerWide: 'log.flush.interval.messages', doc: 'With any value but the default, each batch is on disk before it is acknowledged, as with `ringmq.flush=always`.' },
-  { name: 'flush.ms', type: 'long', min: 0, fallback: never, brokerWide: 'log.flush.interval.ms', doc: 'Longest time in milliseconds until a batch is on disk. A topic is never synced less than `log.flush` says.' },
-  { name: 'index.interval.bytes', type: 'int', min: 0, fallback: { setting: 'logIndexIntervalBytes' }, brokerWide: 'log.index.interval.bytes', doc: 'Bytes of log per entry of the offset and time indexes, at least 64.' },
-  { name: 'compression.type', type: 'string', values: ['producer', 'gzip', 'snappy', 'lz4', 'zstd'], fallback: 'producer', brokerWide: 'compression.type', doc: 'Codec in which batches are stored; `producer`: in that of their producer. Batches below `compression_threshold` or above 2 MiB stay as they are, and so do delayed messages, and under high load some others. New topics have what `compression_enabled` and `compression_type` say.', reason: 'what a producer compressed is never stored uncompressed' },
-  { name: 'message.timestamp.type', type: 'string', values: ['CreateTime'], fallback: 'CreateTime', brokerWide: 'log.message.timestamp.type', doc: 'Timestamps of records come from their producer.', reason: 'records keep the timestamps of their producer' },
-  { name: 'message.timestamp.after.max.ms', type: 'long', min: 0, fallback: '3600000', brokerWide: 'log.message.timestamp.after.max.ms', doc: 'How far in milliseconds a record\'s timestamp may lie ahead of the broker\'s clock.' },
-  { name: 'message.timestamp.before.max.ms', type: 'long', min: 0, fallback: never, brokerWide: 'log.message.timestamp.before.max.ms', doc: 'How far in milliseconds a record\'s timestamp may lie behind the broker\'s clock.' },
-  { name: 'unclean.leader.election.enable', type: 'boolean', values: ['false'], fallback: 'false', brokerWide: 'unclean.leader.election.enable', doc: 'A replica that lacks acknowledged records never leads.', reason: 'a replica that lacks acknowledged records never leads' },
-  { name: 'preallocate', type: 'boolean', values: ['false'], fallback: 'false', brokerWide: 'log.preallocate', doc: 'Segment files grow as they are written.', reason: 'segment files grow as they are written' },
-  { name: 'remote.storage.enable', type: 'boolean', values: ['false'], fallback: 'false', doc: 'Segments stay on the disks of the brokers.', reason: 'there is no tiered storage yet' },
-  { name: 'message.downconversion.enable', type: 'boolean', values: ['false'], fallback: 'false', doc: 'Records are never converted for old clients; Kafka 4 has no such setting any more.', reason: 'records are never converted for old clients' },
-  { name: 'segment.jitter.ms', type: 'long', min: 0, fallback: '0', brokerWide: 'log.roll.jitter.ms', idle: true, doc: 'How much earlier than `segment.ms` a segment may be closed; RingMQ never closes one earlier.' },
-  { name: 'segment.index.bytes', type: 'int', min: 4, fallback: '10485760', brokerWide: 'log.index.size.max.bytes', idle: true, doc: 'Indexes grow as needed.' },
-  { name: 'file.delete.delay.ms', type: 'long', min: 0, fallback: '60000', brokerWide: 'log.segment.delete.delay.ms', idle: true, doc: 'The files of deleted segments are removed as soon as nobody reads them.' },
-  { name: 'compression.gzip.level', type: 'int', min: -1, max: 9, fallback: '-1', brokerWide: 'compression.gzip.level', idle: true, doc: 'RingMQ compresses with the codec\'s usual level.' },
-  { name: 'compression.lz4.level', type: 'int', min: 1, max: 17, fallback: '9', brokerWide: 'compression.lz4.level', idle: true, doc: 'RingMQ compresses with the codec\'s usual level.' },
-  { name: 'compression.zstd.level', type: 'int', min: -131072, max: 22, fallback: '3', brokerWide: 'compression.zstd.level', idle: true, doc: 'RingMQ compresses with the codec\'s usual level.' },
-  { name: 'delete.retention.ms', type: 'long', min: 0, fallback: '86400000', brokerWide: 'log.cleaner.delete.retention.ms', idle: true, doc: compacted },
-  { name: 'min.compaction.lag.ms', type: 'long', min: 0, fallback: '0', brokerWide: 'log.cleaner.min.compaction.lag.ms', idle: true, doc: compacted },
-  { name: 'max.compaction.lag.ms', type: 'long', min: 1, fallback: never, brokerWide: 'log.cleaner.max.compaction.lag.ms', idle: true, doc: compacted },
-  { name: 'min.cleanable.dirty.ratio', type: 'double', min: 0, max: 1, fallback: '0.5', brokerWide: 'log.cleaner.min.cleanable.ratio', idle: true, doc: compacted },
-  { name: 'local.retention.ms', type: 'long', min: -2, fallback: '-2', brokerWide: 'log.local.retention.ms', idle: true, doc: tiered },
-  { name: 'local.retention.bytes', type: 'long', min: -2, fallback: '-2', brokerWide: 'log.local.retention.bytes', idle: true, doc: tiered },
+  {
+    name: 'cleanup.policy',
+    type: 'list',
+    values: ['delete'],
+    fallback: 'delete',
+    brokerWide: 'log.cleanup.policy',
+    doc: 'What happens to old segments; an empty list keeps them for ever.',
+    reason: 'topics cannot be compacted yet'
+  },
+  {
+    name: 'retention.ms',
+    type: 'long',
+    min: -1,
+    fallback: { setting: 'logRetentionMs' },
+    brokerWide: 'log.retention.ms',
+    doc: 'Age in milliseconds above which a closed segment is deleted; -1 keeps everything.'
+  },
+  {
+    name: 'retention.bytes',
+    type: 'long',
+    fallback: { setting: 'logRetentionBytes' },
+    brokerWide: 'log.retention.bytes',
+    doc: 'Bytes of a partition above which its oldest closed segments are deleted; below 0 there is no limit.'
+  },
+  {
+    name: 'segment.bytes',
+    type: 'int',
+    min: 64 * 1024,
+    fallback: { setting: 'logSegmentBytes' },
+    brokerWide: 'log.segment.bytes',
+    doc: 'Bytes after which a partition goes on in a new segment.'
+  },
+  {
+    name: 'segment.ms',
+    type: 'long',
+    min: 1,
+    fallback: '604800000',
+    brokerWide: 'log.roll.ms',
+    doc:
+      'Age in milliseconds at which a segment is closed, so that retention can reach it. The broker looks about once a minute.'
+  },
+  {
+    name: 'max.message.bytes',
+    type: 'int',
+    min: 0,
+    fallback: { setting: 'messageMaxBytes' },
+    brokerWide: 'message.max.bytes',
+    doc: 'Largest record batch a producer may send, in bytes.'
+  },
+  {
+    name: 'min.insync.replicas',
+    type: 'int',
+    min: 1,
+    fallback: '1',
+    brokerWide: 'min.insync.replicas',
+    doc: 'Replicas that must hold a batch before acks=all is answered. A topic cannot ask for more than it has.'
+  },
+  {
+    name: 'ringmq.flush',
+    type: 'string',
+    values: ['always', 'interval', 'os'],
+    fallback: { setting: 'logFlush' },
+    brokerWide: 'log.flush',
+    doc:
+      'When an acknowledged batch is on disk: before the answer, within `log.flush_interval_ms`, or when the system writes it. Overrides `flush.messages` and `flush.ms`.'
+  },
+  {
+    name: 'ringmq.delay',
+    type: 'boolean',
+    fallback: 'false',
+    doc: 'Whether headers of a message can delay it. Such a topic cannot be compacted.'
+  },
+  {
+    name: 'ringmq.delay.max',
+    type: 'long',
+    min: 1,
+    max: 3650 * dayMs,
+    fallback: String(40 * dayMs),
+    doc: 'Longest delay of a message in milliseconds. The default is 40 days, the maximum ten years.'
+  },
+  {
+    name: 'ringmq.pending.max',
+    type: 'int',
+    min: 1,
+    max: 10_000_000,
+    fallback: '1000000',
+    doc: 'How many delayed and half messages one partition holds; further ones are refused.'
+  },
+  {
+    name: 'ringmq.half.timeout.ms',
+    type: 'long',
+    min: 0,
+    max: dayMs,
+    fallback: '30000',
+    doc:
+      'How long in milliseconds a producer has for the decision about a half message before its group is asked, unless the message says so itself.'
+  },
+  {
+    name: 'ringmq.half.check.interval.ms',
+    type: 'long',
+    min: 100,
+    max: dayMs,
+    fallback: '60000',
+    doc: 'After how many milliseconds a group is asked again about a half message that it has not decided.'
+  },
+  {
+    name: 'ringmq.half.check.max',
+    type: 'int',
+    min: 1,
+    max: 1000,
+    fallback: '15',
+    doc:
+      'How often a group is asked about a half message. After that the message is in doubt, and an operator decides it.'
+  },
+  {
+    name: 'ringmq.retry.of',
+    type: 'string',
+    fallback: '',
+    doc:
+      'TOPIC/GROUP, in topics that hold the failed messages of a group: which ones these are. The SDK sets it, and refuses a topic of another group.'
+  },
+  {
+    name: 'ringmq.dedup',
+    type: 'string',
+    values: ['off', 'id', 'content'],
+    fallback: 'off',
+    doc: 'Whether a message that comes again is left out: never, by its header `ringmq-id`, or by its key and value.'
+  },
+  {
+    name: 'ringmq.dedup.ttl.ms',
+    type: 'long',
+    min: 1,
+    max: 365 * dayMs,
+    fallback: { setting: 'deduplicationTtlMs' },
+    doc: 'For how long in milliseconds after a message its repetitions are left out, with `ringmq.dedup`.'
+  },
+  {
+    name: 'ringmq.dedup.max',
+    type: 'int',
+    min: 1,
+    max: dedupMessagesMax,
+    fallback: { setting: 'deduplicationMaxSize' },
+    doc:
+      'How many messages a partition remembers for `ringmq.dedup`, with 40 to 80 bytes of memory for each. With one more, the oldest is forgotten.'
+  },
+  {
+    name: 'flush.messages',
+    type: 'long',
+    min: 1,
+    fallback: never,
+    brokerWide: 'log.flush.interval.messages',
+    doc:
+      'With any value but the default, each batch is on disk before it is acknowledged, as with `ringmq.flush=always`.'
+  },
+  {
+    name: 'flush.ms',
+    type: 'long',
+    min: 0,
+    fallback: never,
+    brokerWide: 'log.flush.interval.ms',
+    doc: 'Longest time in milliseconds until a batch is on disk. A topic is never synced less than `log.flush` says.'
+  },
+  {
+    name: 'index.interval.bytes',
+    type: 'int',
+    min: 0,
+    fallback: { setting: 'logIndexIntervalBytes' },
+    brokerWide: 'log.index.interval.bytes',
+    doc: 'Bytes of log per entry of the offset and time indexes, at least 64.'
+  },
+  {
+    name: 'compression.type',
+    type: 'string',
+    values: ['producer', 'gzip', 'snappy', 'lz4', 'zstd'],
+    fallback: 'producer',
+    brokerWide: 'compression.type',
+    doc:
+      'Codec in which batches are stored; `producer`: in that of their producer. Batches below `compression_threshold` or above 2 MiB stay as they are, and so do delayed messages, and under high load some others. New topics have what `compression_enabled` and `compression_type` say.',
+    reason: 'what a producer compressed is never stored uncompressed'
+  },
+  {
+    name: 'message.timestamp.type',
+    type: 'string',
+    values: ['CreateTime'],
+    fallback: 'CreateTime',
+    brokerWide: 'log.message.timestamp.type',
+    doc: 'Timestamps of records come from their producer.',
+    reason: 'records keep the timestamps of their producer'
+  },
+  {
+    name: 'message.timestamp.after.max.ms',
+    type: 'long',
+    min: 0,
+    fallback: '3600000',
+    brokerWide: 'log.message.timestamp.after.max.ms',
+    doc: "How far in milliseconds a record's timestamp may lie ahead of the broker's clock."
+  },
+  {
+    name: 'message.timestamp.before.max.ms',
+    type: 'long',
+    min: 0,
+    fallback: never,
+    brokerWide: 'log.message.timestamp.before.max.ms',
+    doc: "How far in milliseconds a record's timestamp may lie behind the broker's clock."
+  },
+  {
+    name: 'unclean.leader.election.enable',
+    type: 'boolean',
+    values: ['false'],
+    fallback: 'false',
+    brokerWide: 'unclean.leader.election.enable',
+    doc: 'A replica that lacks acknowledged records never leads.',
+    reason: 'a replica that lacks acknowledged records never leads'
+  },
+  {
+    name: 'preallocate',
+    type: 'boolean',
+    values: ['false'],
+    fallback: 'false',
+    brokerWide: 'log.preallocate',
+    doc: 'Segment files grow as they are written.',
+    reason: 'segment files grow as they are written'
+  },
+  {
+    name: 'remote.storage.enable',
+    type: 'boolean',
+    values: ['false'],
+    fallback: 'false',
+    doc: 'Segments stay on the disks of the brokers.',
+    reason: 'there is no tiered storage yet'
+  },
+  {
+    name: 'message.downconversion.enable',
+    type: 'boolean',
+    values: ['false'],
+    fallback: 'false',
+    doc: 'Records are never converted for old clients; Kafka 4 has no such setting any more.',
+    reason: 'records are never converted for old clients'
+  },
+  {
+    name: 'segment.jitter.ms',
+    type: 'long',
+    min: 0,
+    fallback: '0',
+    brokerWide: 'log.roll.jitter.ms',
+    idle: true,
+    doc: 'How much earlier than `segment.ms` a segment may be closed; RingMQ never closes one earlier.'
+  },
+  {
+    name: 'segment.index.bytes',
+    type: 'int',
+    min: 4,
+    fallback: '10485760',
+    brokerWide: 'log.index.size.max.bytes',
+    idle: true,
+    doc: 'Indexes grow as needed.'
+  },
+  {
+    name: 'file.delete.delay.ms',
+    type: 'long',
+    min: 0,
+    fallback: '60000',
+    brokerWide: 'log.segment.delete.delay.ms',
+    idle: true,
+    doc: 'The files of deleted segments are removed as soon as nobody reads them.'
+  },
+  {
+    name: 'compression.gzip.level',
+    type: 'int',
+    min: -1,
+    max: 9,
+    fallback: '-1',
+    brokerWide: 'compression.gzip.level',
+    idle: true,
+    doc: "RingMQ compresses with the codec's usual level."
+  },
+  {
+    name: 'compression.lz4.level',
+    type: 'int',
+    min: 1,
+    max: 17,
+    fallback: '9',
+    brokerWide: 'compression.lz4.level',
+    idle: true,
+    doc: "RingMQ compresses with the codec's usual level."
+  },
+  {
+    name: 'compression.zstd.level',
+    type: 'int',
+    min: -131072,
+    max: 22,
+    fallback: '3',
+    brokerWide: 'compression.zstd.level',
+    idle: true,
+    doc: "RingMQ compresses with the codec's usual level."
+  },
+  {
+    name: 'delete.retention.ms',
+    type: 'long',
+    min: 0,
+    fallback: '86400000',
+    brokerWide: 'log.cleaner.delete.retention.ms',
+    idle: true,
+    doc: compacted
+  },
+  {
+    name: 'min.compaction.lag.ms',
+    type: 'long',
+    min: 0,
+    fallback: '0',
+    brokerWide: 'log.cleaner.min.compaction.lag.ms',
+    idle: true,
+    doc: compacted
+  },
+  {
+    name: 'max.compaction.lag.ms',
+    type: 'long',
+    min: 1,
+    fallback: never,
+    brokerWide: 'log.cleaner.max.compaction.lag.ms',
+    idle: true,
+    doc: compacted
+  },
+  {
+    name: 'min.cleanable.dirty.ratio',
+    type: 'double',
+    min: 0,
+    max: 1,
+    fallback: '0.5',
+    brokerWide: 'log.cleaner.min.cleanable.ratio',
+    idle: true,
+    doc: compacted
+  },
+  {
+    name: 'local.retention.ms',
+    type: 'long',
+    min: -2,
+    fallback: '-2',
+    brokerWide: 'log.local.retention.ms',
+    idle: true,
+    doc: tiered
+  },
+  {
+    name: 'local.retention.bytes',
+    type: 'long',
+    min: -2,
+    fallback: '-2',
+    brokerWide: 'log.local.retention.bytes',
+    idle: true,
+    doc: tiered
+  },
   { name: 'remote.log.copy.disable', type: 'boolean', fallback: 'false', idle: true, doc: tiered },
   { name: 'remote.log.delete.on.disable', type: 'boolean', fallback: 'false', idle: true, doc: tiered },
-  { name: 'leader.replication.throttled.replicas', type: 'list', element: replicas, fallback: '', idle: true, doc: throttled },
-  { name: 'follower.replication.throttled.replicas', type: 'list', element: replicas, fallback: '', idle: true, doc: throttled }
+  {
+    name: 'leader.replication.throttled.replicas',
+    type: 'list',
+    element: replicas,
+    fallback: '',
+    idle: true,
+    doc: throttled
+  },
+  {
+    name: 'follower.replication.throttled.replicas',
+    type: 'list',
+    element: replicas,
+    fallback: '',
+    idle: true,
+    doc: throttled
+  }
 ]
 
 /** The longest string that the protocol can send. Only lists can exceed it, by appending. */
@@ -93,8 +418,16 @@ export function readTopicSetting (name: string, text: string): ReadValue {
   if (removed.has(name)) return { problem: `${name} does not exist since Kafka 4: leave it out` }
   if (setting === undefined) return { problem: `unknown topic setting ${shortened(name)}` }
   const read = readValue(text, setting)
-  if (read.problem === undefined) return read.value.length <= valueCharsMax ? read : { problem: `${name} would have ${read.value.length} characters, allowed: ${valueCharsMax}` }
-  return { problem: `${name} is ${shortened(text)}, allowed: ${read.problem}${setting.reason === undefined ? '' : ` (${setting.reason})`}` }
+  if (read.problem === undefined) {
+    return read.value.length <= valueCharsMax
+      ? read
+      : { problem: `${name} would have ${read.value.length} characters, allowed: ${valueCharsMax}` }
+  }
+  return {
+    problem: `${name} is ${shortened(text)}, allowed: ${read.problem}${
+      setting.reason === undefined ? '' : ` (${setting.reason})`
+    }`
+  }
 }
 
 /**
@@ -115,7 +448,8 @@ export function withoutUnit (name: string, text: string, warn: (warning: string)
 
 /** Returns a stored value as clients can read it: earlier versions stored numbers in spellings that only `Number` understands. */
 export function canonicalValue (setting: TopicSetting, stored: string): string {
-  return readValue(stored, setting).value ?? (setting.type === 'int' || setting.type === 'long' ? String(Number(stored)) : stored)
+  return readValue(stored, setting).value ??
+    (setting.type === 'int' || setting.type === 'long' ? String(Number(stored)) : stored)
 }
 
 /** Keeps error messages short enough for the protocol, whatever a client sent. */

@@ -1,2 +1,21 @@
 /** The usual delays of messages; level 1 comes first. */
-export const delayLevels = ['1s', '5s', '10s', '30s', '1m', '2m', '3m', '4m', '5m', '6m', '7m', '8m', '9m', '10m', '20m', '30m', '1h', '2h'] as const
+export const delayLevels = [
+  '1s',
+  '5s',
+  '10s',
+  '30s',
+  '1m',
+  '2m',
+  '3m',
+  '4m',
+  '5m',
+  '6m',
+  '7m',
+  '8m',
+  '9m',
+  '10m',
+  '20m',
+  '30m',
+  '1h',
+  '2h'
+] as const

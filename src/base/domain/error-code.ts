@@ -153,17 +153,24 @@ export function errorName (code: number): string {
 }
 
 /** The class under which an error is counted. */
-export function errorClass (code: number): 'retriable' | 'client' | 'corrupt' | 'too-large' | 'unsupported' | 'storage' {
+export function errorClass (
+  code: number
+): 'retriable' | 'client' | 'corrupt' | 'too-large' | 'unsupported' | 'storage' {
   switch (code) {
-    case ErrorCode.KAFKA_STORAGE_ERROR: return 'storage'
+    case ErrorCode.KAFKA_STORAGE_ERROR:
+      return 'storage'
     case ErrorCode.CORRUPT_MESSAGE:
     case ErrorCode.INVALID_RECORD:
-    case ErrorCode.INVALID_TIMESTAMP: return 'corrupt'
+    case ErrorCode.INVALID_TIMESTAMP:
+      return 'corrupt'
     case ErrorCode.MESSAGE_TOO_LARGE:
-    case ErrorCode.RECORD_LIST_TOO_LARGE: return 'too-large'
+    case ErrorCode.RECORD_LIST_TOO_LARGE:
+      return 'too-large'
     case ErrorCode.UNSUPPORTED_VERSION:
     case ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT:
-    case ErrorCode.UNSUPPORTED_COMPRESSION_TYPE: return 'unsupported'
-    default: return isRetriable(code) ? 'retriable' : 'client'
+    case ErrorCode.UNSUPPORTED_COMPRESSION_TYPE:
+      return 'unsupported'
+    default:
+      return isRetriable(code) ? 'retriable' : 'client'
   }
 }

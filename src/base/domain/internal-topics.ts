@@ -18,13 +18,27 @@ export interface InternalTopic {
 /** Below this feature level there are no internal topics. */
 export const internalTopicsLevel = 2
 
-export const groupsTopic: InternalTopic = { name: '__consumer_offsets', holds: 'groups', partitions: 16, level: internalTopicsLevel }
+export const groupsTopic: InternalTopic = {
+  name: '__consumer_offsets',
+  holds: 'groups',
+  partitions: 16,
+  level: internalTopicsLevel
+}
 /** Priorities count over all jobs, so there is one partition. Of closed files only those stay that have jobs. */
 export const jobsTopic: InternalTopic = {
-  name: '__jobs', holds: 'jobs', partitions: 1, level: 4, config: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '0', 'ringmq.pending.max': '10000000' }
+  name: '__jobs',
+  holds: 'jobs',
+  partitions: 1,
+  level: 4,
+  config: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '0', 'ringmq.pending.max': '10000000' }
 }
 /** By the hash of the transactional id, as groups are. */
-export const transactionsTopic: InternalTopic = { name: '__transactions', holds: 'transactions', partitions: 16, level: 5 }
+export const transactionsTopic: InternalTopic = {
+  name: '__transactions',
+  holds: 'transactions',
+  partitions: 16,
+  level: 5
+}
 export const internalTopics: readonly InternalTopic[] = [groupsTopic, jobsTopic, transactionsTopic]
 /** Of each partition, as soon as there are so many brokers. */
 export const internalReplicas = 3
@@ -39,7 +53,10 @@ export function internalConfig ({ holds, config }: InternalTopic): Readonly<Reco
 
 /** Groups are still being written into it: nobody may use it before it has lost this setting. */
 const closed = 'ringmq.closed'
-export const closedConfig = (topic: InternalTopic): Readonly<Record<string, string>> => ({ ...internalConfig(topic), [closed]: 'true' })
+export const closedConfig = (topic: InternalTopic): Readonly<Record<string, string>> => ({
+  ...internalConfig(topic),
+  [closed]: 'true'
+})
 
 type Configured = { readonly config: Readonly<Record<string, string>> }
 
@@ -51,4 +68,5 @@ export const isInternal = (topic: Configured): boolean => heldBy(topic) !== unde
 export const isClosed = ({ config }: Configured): boolean => config[closed] !== undefined
 
 /** The internal topic of that name; undefined: users may have the name. */
-export const internalTopic = (name: string): InternalTopic | undefined => internalTopics.find(topic => topic.name === name)
+export const internalTopic = (name: string): InternalTopic | undefined =>
+  internalTopics.find(topic => topic.name === name)

@@ -37,7 +37,11 @@ export function slotPartition (table: SlotTable | undefined, slot: number): numb
 }
 
 /** The table with more slots taken; one that was taken before stays as it is. */
-export function withSlots (table: SlotTable | undefined, slots: readonly number[], partitions: readonly number[]): SlotTable {
+export function withSlots (
+  table: SlotTable | undefined,
+  slots: readonly number[],
+  partitions: readonly number[]
+): SlotTable {
   const changed = table === undefined ? new Uint8Array(2 * slotCount).fill(0xff) : new Uint8Array(table)
   for (const [i, slot] of slots.entries()) {
     if (slotPartition(changed, slot) >= 0) continue

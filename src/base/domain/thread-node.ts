@@ -9,5 +9,6 @@ export const threadNodeId = (broker: number, thread: number): number => (thread 
 export const brokerIdOf = (nodeId: number): number => nodeId % idsPerThread
 
 /** The broker that leads a partition. Its threads have no replicas; other clusters can have brokers with ids as high as those of threads. */
-export const leadingBroker = ({ leader, replicas }: { readonly leader: number, readonly replicas: readonly number[] }): number =>
-  replicas.includes(leader) ? leader : brokerIdOf(leader)
+export const leadingBroker = (
+  { leader, replicas }: { readonly leader: number, readonly replicas: readonly number[] }
+): number => replicas.includes(leader) ? leader : brokerIdOf(leader)

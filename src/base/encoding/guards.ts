@@ -32,5 +32,7 @@ export function optional<T> (guard: Guard<T>): Guard<T | undefined> {
 /** An object with these fields. What else it has is not looked at: a later version may send more. */
 export function objectOf<T extends object> (guards: { readonly [Name in keyof T]-?: Guard<T[Name]> }): Guard<T> {
   const fields = Object.entries(guards) as ReadonlyArray<[string, Guard<unknown>]>
-  return (value): value is T => typeof value === 'object' && value !== null && fields.every(([name, guard]) => guard((value as Record<string, unknown>)[name]))
+  return (value): value is T =>
+    typeof value === 'object' && value !== null &&
+    fields.every(([name, guard]) => guard((value as Record<string, unknown>)[name]))
 }

@@ -5,15 +5,37 @@
 
 const depthMax = 32
 /** Of the formats from 0xc4 on: bytes of a length that follows, bytes behind that, and what the length counts. */
-const formats: ReadonlyArray<readonly [lengthBytes: number, moreBytes: number, counts: 'bytes' | 'elements' | 'pairs']> = [
-  [1, 0, 'bytes'], [2, 0, 'bytes'], [4, 0, 'bytes'], // binary
-  [1, 1, 'bytes'], [2, 1, 'bytes'], [4, 1, 'bytes'], // extensions
-  [0, 4, 'bytes'], [0, 8, 'bytes'], // floats
-  [0, 1, 'bytes'], [0, 2, 'bytes'], [0, 4, 'bytes'], [0, 8, 'bytes'], // unsigned
-  [0, 1, 'bytes'], [0, 2, 'bytes'], [0, 4, 'bytes'], [0, 8, 'bytes'], // signed
-  [0, 2, 'bytes'], [0, 3, 'bytes'], [0, 5, 'bytes'], [0, 9, 'bytes'], [0, 17, 'bytes'], // extensions of fixed size
-  [1, 0, 'bytes'], [2, 0, 'bytes'], [4, 0, 'bytes'], // strings
-  [2, 0, 'elements'], [4, 0, 'elements'], [2, 0, 'pairs'], [4, 0, 'pairs']
+const formats: ReadonlyArray<
+  readonly [lengthBytes: number, moreBytes: number, counts: 'bytes' | 'elements' | 'pairs']
+> = [
+  [1, 0, 'bytes'],
+  [2, 0, 'bytes'],
+  [4, 0, 'bytes'], // binary
+  [1, 1, 'bytes'],
+  [2, 1, 'bytes'],
+  [4, 1, 'bytes'], // extensions
+  [0, 4, 'bytes'],
+  [0, 8, 'bytes'], // floats
+  [0, 1, 'bytes'],
+  [0, 2, 'bytes'],
+  [0, 4, 'bytes'],
+  [0, 8, 'bytes'], // unsigned
+  [0, 1, 'bytes'],
+  [0, 2, 'bytes'],
+  [0, 4, 'bytes'],
+  [0, 8, 'bytes'], // signed
+  [0, 2, 'bytes'],
+  [0, 3, 'bytes'],
+  [0, 5, 'bytes'],
+  [0, 9, 'bytes'],
+  [0, 17, 'bytes'], // extensions of fixed size
+  [1, 0, 'bytes'],
+  [2, 0, 'bytes'],
+  [4, 0, 'bytes'], // strings
+  [2, 0, 'elements'],
+  [4, 0, 'elements'],
+  [2, 0, 'pairs'],
+  [4, 0, 'pairs']
 ]
 
 /**
@@ -48,7 +70,13 @@ export function isWholeMessagePack (bytes: Uint8Array): boolean {
     } else if (byte >= 0xc4 && byte < 0xe0) {
       const [lengthBytes, moreBytes, counts] = formats[byte - 0xc4]!
       if (lengthBytes > bytes.length - at) return false
-      const length = lengthBytes === 0 ? 0 : lengthBytes === 1 ? bytes[at]! : lengthBytes === 2 ? view.getUint16(at) : view.getUint32(at)
+      const length = lengthBytes === 0
+        ? 0
+        : lengthBytes === 1
+        ? bytes[at]!
+        : lengthBytes === 2
+        ? view.getUint16(at)
+        : view.getUint32(at)
       at += lengthBytes + moreBytes
       if (counts === 'bytes') at += length
       else elements = counts === 'pairs' ? 2 * length : length

@@ -13,7 +13,8 @@ const rotate = (value: number, bits: number): number => (value << bits) | (value
 function lastWord (bytes: DataView, at: number, end: number): number {
   const left = end - at
   if (left >= 4) return bytes.getInt32(at, true)
-  return (left > 0 ? bytes.getUint8(at) : 0) | (left > 1 ? bytes.getUint8(at + 1) << 8 : 0) | (left > 2 ? bytes.getUint8(at + 2) << 16 : 0)
+  return (left > 0 ? bytes.getUint8(at) : 0) | (left > 1 ? bytes.getUint8(at + 1) << 8 : 0) |
+    (left > 2 ? bytes.getUint8(at + 2) << 16 : 0)
 }
 
 function mixed (hash: number): number {

@@ -40,7 +40,11 @@ function makeFolder (path: string): void {
 }
 
 /** Calls `reopen` whenever the file at the path is no longer the one that was opened last. Returns the function that ends this. */
-export function watchLogFile (options: LogFileOptions, keeper: boolean, reopen: () => void | Promise<void>): () => Promise<void> {
+export function watchLogFile (
+  options: LogFileOptions,
+  keeper: boolean,
+  reopen: () => void | Promise<void>
+): () => Promise<void> {
   let opened: number | undefined
   let working = Promise.resolve()
   let busy = false
@@ -63,7 +67,9 @@ export function watchLogFile (options: LogFileOptions, keeper: boolean, reopen: 
     if (busy) return
     busy = true
     // A log folder that cannot be read or written must not stop the broker: the next check tries again.
-    working = check().catch(() => {}).finally(() => { busy = false })
+    working = check().catch(() => {}).finally(() => {
+      busy = false
+    })
   }, checkMs)
   timer.unref()
   return async () => {
@@ -82,7 +88,9 @@ export async function sweepLogFiles (options: LogFileOptions): Promise<void> {
   const { createGzip } = await import('node:zlib') // late: most brokers never compress a log file
   const folder = dirname(options.path)
   const prefix = `${stem(options.path)}-`
-  const names = (await readdir(folder)).filter(name => name.startsWith(prefix) && /\d{4}-\d{2}-\d{2}T[\d-]+\.\d+Z\.log(\.gz)?$/.test(name)).sort().reverse()
+  const names = (await readdir(folder)).filter(name =>
+    name.startsWith(prefix) && /\d{4}-\d{2}-\d{2}T[\d-]+\.\d+Z\.log(\.gz)?$/.test(name)
+  ).sort().reverse()
   const nowMs = systemClock.wallMs()
   for (const [index, name] of names.entries()) {
     const path = join(folder, name)

@@ -14,10 +14,14 @@ const ownFields = new Set(['level', 'time', 'node', 'msg', 'error'])
 export function logText (json: string): string {
   const line = JSON.parse(json) as Record<string, unknown>
   const { level, time, node, msg, error } = line
-  const fields = Object.entries(line).filter(([name]) => !ownFields.has(name)).map(([name, value]) => `${name}=${valueText(value)}`)
+  const fields = Object.entries(line).filter(([name]) => !ownFields.has(name)).map(([name, value]) =>
+    `${name}=${valueText(value)}`
+  )
   const { message, stack } = error as { message?: string, stack?: string } ?? {}
   if (error !== undefined && stack === undefined) fields.push(`error=${valueText(message ?? error)}`)
-  const head = [String(time).slice(11, 23), node, String(level).padEnd(5), msg].filter(part => part !== undefined).map(part => printable(String(part))).join(' ')
+  const head = [String(time).slice(11, 23), node, String(level).padEnd(5), msg].filter(part => part !== undefined).map(
+    part => printable(String(part))
+  ).join(' ')
   const below = stack?.split('\n').map(row => `\n    ${printable(row)}`).join('') ?? ''
   return `${head}${fields.length > 0 ? `  ${fields.join(' ')}` : ''}${below}\n`
 }

@@ -17,7 +17,9 @@ const closed = -1
 const writeLater = promisify(write)
 
 const open = new Set<LogWriter>()
-process.on('exit', () => { for (const writer of open) writer.flush() })
+process.on('exit', () => {
+  for (const writer of open) writer.flush()
+})
 
 export class LogWriter {
   readonly #path: string | undefined

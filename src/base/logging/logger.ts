@@ -14,15 +14,15 @@ type Fields = Readonly<Record<string, unknown>>
 
 /** A line below the level costs one empty call; build costly fields only under {@link Logger.isLevelEnabled}. */
 export interface Logger {
-  trace (fields: Fields, message: string): void
-  debug (fields: Fields, message: string): void
-  info (fields: Fields, message: string): void
-  warn (fields: Fields, message: string): void
-  error (fields: Fields, message: string): void
-  fatal (fields: Fields, message: string): void
-  isLevelEnabled (level: LogLevel): boolean
+  trace(fields: Fields, message: string): void
+  debug(fields: Fields, message: string): void
+  info(fields: Fields, message: string): void
+  warn(fields: Fields, message: string): void
+  error(fields: Fields, message: string): void
+  fatal(fields: Fields, message: string): void
+  isLevelEnabled(level: LogLevel): boolean
   /** A logger that adds `fields` to each line. */
-  child (fields: Fields): Logger
+  child(fields: Fields): Logger
 }
 
 /** Plain data: the main thread hands it to each worker, which opens its own logger. */
@@ -37,21 +37,31 @@ export interface LoggerOptions {
 export interface LogOutput {
   readonly logger: Logger
   /** Writes what is buffered, blocking. For the last words before a thread or process ends. */
-  flush (): void
-  close (): Promise<void>
+  flush(): void
+  close(): Promise<void>
 }
 
 /** Drops every line. */
 export const silentLogger: Logger = pino({ level: 'silent' })
 
 export function loggerOptions (config: BrokerConfig): LoggerOptions {
-  const path = config.loggingFile !== '' ? config.loggingFile : config.logDir !== '' ? join(config.logDir, 'ringmq.log') : undefined
+  const path = config.loggingFile !== ''
+    ? config.loggingFile
+    : config.logDir !== ''
+    ? join(config.logDir, 'ringmq.log')
+    : undefined
   return {
     level: config.loggingLevel,
     text: config.loggingFormat === 'text' || (config.loggingFormat === 'auto' && path === undefined && isatty(2)),
     file: path === undefined
       ? undefined
-      : { path, maxBytes: config.loggingMaxBytes, maxBackups: config.loggingMaxBackups, maxAgeMs: config.loggingMaxAgeMs, compress: config.loggingCompress }
+      : {
+        path,
+        maxBytes: config.loggingMaxBytes,
+        maxBackups: config.loggingMaxBackups,
+        maxAgeMs: config.loggingMaxAgeMs,
+        compress: config.loggingCompress
+      }
   }
 }
 
@@ -67,13 +77,20 @@ export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = t
   if (file !== undefined) prepareLogFile(file.path)
   const writer = new LogWriter(file?.path)
   const stopWatching = file === undefined ? undefined : watchLogFile(file, keeper, () => writer.reopen())
-  const logger = pino({
-    level: options.level,
-    base: fields,
-    timestamp: pino.stdTimeFunctions.isoTime,
-    formatters: { level: label => ({ level: label }) },
-    serializers: { error: pino.stdSerializers.err }
-  }, { write: line => { writer.write(options.text === true ? logText(line) : line) } })
+  const logger = pino(
+    {
+      level: options.level,
+      base: fields,
+      timestamp: pino.stdTimeFunctions.isoTime,
+      formatters: { level: label => ({ level: label }) },
+      serializers: { error: pino.stdSerializers.err }
+    },
+    {
+      write: line => {
+        writer.write(options.text === true ? logText(line) : line)
+      }
+    }
+  )
   return {
     logger,
     flush: () => writer.flush(),

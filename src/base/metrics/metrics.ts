@@ -25,28 +25,56 @@ export interface Metric {
   readonly perThread: boolean
 }
 
-interface Options { readonly perThread?: boolean }
+interface Options {
+  readonly perThread?: boolean
+}
 const declared: Metric[] = []
 let nextSlot = 0
 
-function declare (kind: MetricKind, name: string, help: string, width: number, more: Partial<Metric> & Options): Metric {
-  const metric: Metric = { kind, name, help, slot: nextSlot, width, label: more.label, bounds: more.bounds ?? [], perThread: more.perThread ?? false }
+function declare (
+  kind: MetricKind,
+  name: string,
+  help: string,
+  width: number,
+  more: Partial<Metric> & Options
+): Metric {
+  const metric: Metric = {
+    kind,
+    name,
+    help,
+    slot: nextSlot,
+    width,
+    label: more.label,
+    bounds: more.bounds ?? [],
+    perThread: more.perThread ?? false
+  }
   nextSlot += width
   declared.push(metric)
   return metric
 }
-const counter = (name: string, help: string, options: Options = {}): Metric => declare('counter', name, help, 1, options)
+const counter = (name: string, help: string, options: Options = {}): Metric =>
+  declare('counter', name, help, 1, options)
 const gauge = (name: string, help: string, options: Options = {}): Metric => declare('gauge', name, help, 1, options)
-const histogram = (name: string, help: string, bounds: readonly number[]): Metric => declare('histogram', name, help, bounds.length + 2, { bounds })
-const counters = (name: string, help: string, label: string, values: readonly string[], options: Options = {}): Metric =>
-  declare('counter', name, help, values.length, { ...options, label: { name: label, values } })
+const histogram = (name: string, help: string, bounds: readonly number[]): Metric =>
+  declare('histogram', name, help, bounds.length + 2, { bounds })
+const counters = (
+  name: string,
+  help: string,
+  label: string,
+  values: readonly string[],
+  options: Options = {}
+): Metric => declare('counter', name, help, values.length, { ...options, label: { name: label, values } })
 
 /** The first key of APIs that Kafka does not have. */
 export const ownApiKey = 10000
 /** Kafka's keys 0–95 and our own 10000–10063 have a word each; {@link apiIndex} finds it. */
-const apiKeys = [...Array.from({ length: 96 }, (_, key) => String(key)), ...Array.from({ length: 64 }, (_, index) => String(ownApiKey + index))]
+const apiKeys = [
+  ...Array.from({ length: 96 }, (_, key) => String(key)),
+  ...Array.from({ length: 64 }, (_, index) => String(ownApiKey + index))
+]
 /** Index of an API key under the label of `requests`; a key outside both ranges counts as key 95. */
-export const apiIndex = (key: number): number => key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 64 ? 96 + key - ownApiKey : 95
+export const apiIndex = (key: number): number =>
+  key >= 0 && key < 96 ? key : key >= ownApiKey && key < ownApiKey + 64 ? 96 + key - ownApiKey : 95
 
 /** Why an answer carried an error. Coarse on purpose: each class asks somebody else to act. */
 export const errorClasses = ['retriable', 'client', 'corrupt', 'too-large', 'unsupported', 'storage', 'defect'] as const
@@ -54,7 +82,16 @@ export type ErrorClass = (typeof errorClasses)[number]
 export const errorIndex = (name: ErrorClass): number => errorClasses.indexOf(name)
 
 /** Why another broker's connection or question was refused: the numbers are those of the protocol, see net/peers/frames.ts. */
-export const peerRefusalReasons = ['other', 'malformed', 'version', 'cluster', 'member', 'full', 'unavailable', 'late'] as const
+export const peerRefusalReasons = [
+  'other',
+  'malformed',
+  'version',
+  'cluster',
+  'member',
+  'full',
+  'unavailable',
+  'late'
+] as const
 /**
  * Why a message between brokers was dropped: too much has not left, there is no connection, it ended before the message had left,
  * the group or the member is not known (any more), it is larger than may be sent.
@@ -63,8 +100,30 @@ export const peerDropReasons = ['unsent', 'closed', 'lost', 'no-group', 'no-peer
 
 /** Those of beanstalkd's protocol that are counted, in the order in which its `stats` shows them; the last two it does not show. */
 export const jobCommands = [
-  'put', 'peek', 'peek-ready', 'peek-delayed', 'peek-buried', 'reserve', 'reserve-with-timeout', 'delete', 'release', 'use', 'watch', 'ignore', 'bury', 'kick', 'touch',
-  'stats', 'stats-job', 'stats-tube', 'list-tubes', 'list-tube-used', 'list-tubes-watched', 'pause-tube', 'reserve-job', 'kick-job'
+  'put',
+  'peek',
+  'peek-ready',
+  'peek-delayed',
+  'peek-buried',
+  'reserve',
+  'reserve-with-timeout',
+  'delete',
+  'release',
+  'use',
+  'watch',
+  'ignore',
+  'bury',
+  'kick',
+  'touch',
+  'stats',
+  'stats-job',
+  'stats-tube',
+  'list-tubes',
+  'list-tube-used',
+  'list-tubes-watched',
+  'pause-tube',
+  'reserve-job',
+  'kick-job'
 ] as const
 export type JobCommand = (typeof jobCommands)[number]
 
@@ -79,18 +138,36 @@ export const metrics = {
   connectionsOpened: counter('connections_opened_total', 'Connections accepted'),
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
   malformedFrames: counter('malformed_frames_total', 'Connections closed for bytes that are no request'),
-  orderedRoutingFailures: counter('ordered_routing_failures_total', 'Requests for the partition of a message group that got none'),
+  orderedRoutingFailures: counter(
+    'ordered_routing_failures_total',
+    'Requests for the partition of a message group that got none'
+  ),
   readsPaused: counter('reads_paused_total', 'Times a connection was not read for want of credit'),
 
   produceSeconds: histogram('produce_seconds', 'From a produce request read to its answer written', latencySeconds),
-  fetchSeconds: histogram('fetch_seconds', 'From a fetch request read to its answer written, waiting for data included', latencySeconds),
+  fetchSeconds: histogram(
+    'fetch_seconds',
+    'From a fetch request read to its answer written, waiting for data included',
+    latencySeconds
+  ),
 
   appendedBatches: counter('appended_batches_total', 'Record batches appended', { perThread: true }),
   appendedRecords: counter('appended_records_total', 'Records appended', { perThread: true }),
   appendedBytes: counter('appended_bytes_total', 'Bytes of record batches appended', { perThread: true }),
   duplicateBatches: counter('duplicate_batches_total', 'Batches of an idempotent producer that were there already'),
-  repeatedRecords: counter('repeated_records_total', 'Records left out because their topic has `ringmq.dedup` and had them already'),
-  groupCommitBytes: histogram('group_commit_bytes', 'Bytes in one group write', [1024, 4096, 16384, 65536, 262144, 1048576, 4194304]),
+  repeatedRecords: counter(
+    'repeated_records_total',
+    'Records left out because their topic has `ringmq.dedup` and had them already'
+  ),
+  groupCommitBytes: histogram('group_commit_bytes', 'Bytes in one group write', [
+    1024,
+    4096,
+    16384,
+    65536,
+    262144,
+    1048576,
+    4194304
+  ]),
   syncSeconds: histogram('sync_seconds', 'Time of one write with its sync', latencySeconds),
   fetchedMemoryBytes: counter('fetched_memory_bytes_total', 'Bytes of fetches answered from the tail in memory'),
   fetchedFileBytes: counter('fetched_file_bytes_total', 'Bytes of fetches read from segment files'),
@@ -99,9 +176,16 @@ export const metrics = {
   damagedSegments: counter('damaged_segments_total', 'Closed segments found damaged on disk'),
   expiredRecords: counter('expired_records_total', 'Records that retention deleted here'),
   expiredBytes: counter('expired_bytes_total', 'Bytes of log that retention deleted here'),
-  refusingPartitions: gauge('refusing_partitions', 'Partitions that take no writes because their disk is full or fails'),
+  refusingPartitions: gauge(
+    'refusing_partitions',
+    'Partitions that take no writes because their disk is full or fails'
+  ),
   replicatedRecords: counter('replicated_records_total', 'Records that followers here took from their leaders'),
-  replicatedBytes: counter('replicated_bytes_total', 'Bytes of record batches that followers here took from their leaders', { perThread: true }),
+  replicatedBytes: counter(
+    'replicated_bytes_total',
+    'Bytes of record batches that followers here took from their leaders',
+    { perThread: true }
+  ),
   leaderPartitions: gauge('leader_partitions', 'Partitions whose leader is here'),
   leaderlessReplicas: gauge('leaderless_replicas', 'Replicas here that know no leader'),
   stalledPartitions: gauge('stalled_partitions', 'Job queues and coordinators that lead here and serve nobody'),
@@ -111,13 +195,29 @@ export const metrics = {
   quarantinedPartitions: gauge('quarantined_partitions', 'Partitions not served because their log is damaged'),
 
   pendingMessages: gauge('pending_messages', 'Delayed and half messages that wait in partitions led here'),
-  halfMessagesInDoubt: gauge('half_messages_in_doubt', 'Half messages in partitions led here that an operator has to decide'),
+  halfMessagesInDoubt: gauge(
+    'half_messages_in_doubt',
+    'Half messages in partitions led here that an operator has to decide'
+  ),
   pendingBytes: gauge('pending_bytes', 'Bytes of these messages'),
   pendingKeptBytes: gauge('pending_kept_bytes', 'Bytes of files here that are kept for pending messages alone'),
   pendingDelivered: counter('pending_delivered_total', 'Pending messages delivered'),
   pendingCancelled: counter('pending_cancelled_total', 'Pending messages cancelled or rolled back'),
   pendingRetried: counter('pending_retried_total', 'Deliveries of messages that failed and were tried again'),
-  pendingLateSeconds: histogram('pending_late_seconds', 'From the time at which a message was due to its delivery', [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2, 10, 60, 600]),
+  pendingLateSeconds: histogram('pending_late_seconds', 'From the time at which a message was due to its delivery', [
+    0.001,
+    0.0025,
+    0.005,
+    0.01,
+    0.025,
+    0.05,
+    0.1,
+    0.5,
+    2,
+    10,
+    60,
+    600
+  ]),
   wheelEntries: gauge('timing_wheel_entries', 'Times that the timing wheel waits for', { perThread: true }),
 
   jobCommands: counters('job_commands_total', 'Commands of clients of the job queue, by name', 'command', jobCommands),
@@ -128,7 +228,10 @@ export const metrics = {
   jobsBuried: gauge('jobs_buried', 'Jobs that wait until somebody kicks them'),
   jobListeners: gauge('job_listeners', 'Whether clients of the job queue can connect to this broker'),
   jobConnections: gauge('job_connections', 'Open connections of clients of the job queue'),
-  jobConnectionsOpened: counter('job_connections_opened_total', 'Connections of clients of the job queue that were accepted'),
+  jobConnectionsOpened: counter(
+    'job_connections_opened_total',
+    'Connections of clients of the job queue that were accepted'
+  ),
   jobProducers: gauge('job_producers', 'Of the open connections, those that have put a job'),
   jobWorkers: gauge('job_workers', 'Of the open connections, those that have reserved a job'),
   jobWaits: gauge('job_waits', 'Of the open connections, those that wait for a job'),
@@ -137,28 +240,51 @@ export const metrics = {
   partitionMoves: counter('partition_moves_total', 'Partitions moved to another thread'),
   actorRestarts: counter('actor_restarts_total', 'Actors restarted after a defect', { perThread: true }),
   threadRestarts: counter('thread_restarts_total', 'Threads replaced'),
-  mailboxRefusals: counter('mailbox_refusals_total', 'Messages refused because the mailbox was full or its actor not there', { perThread: true }),
-  ringFull: counter('ring_full_total', 'Times a frame waited because the ring to another thread was full', { perThread: true }),
+  mailboxRefusals: counter(
+    'mailbox_refusals_total',
+    'Messages refused because the mailbox was full or its actor not there',
+    { perThread: true }
+  ),
+  ringFull: counter('ring_full_total', 'Times a frame waited because the ring to another thread was full', {
+    perThread: true
+  }),
   ringMessages: counter('ring_messages_total', 'Messages sent to another thread', { perThread: true }),
   doorbellRings: counter('doorbell_rings_total', 'Times a sleeping thread was woken', { perThread: true }),
   groupMembers: gauge('group_members', 'Members of consumer groups'),
 
   transactionsOpen: gauge('transactions_open', 'Transactions that are open, where their coordinator is here'),
   transactionsOldestSeconds: gauge('transactions_oldest_seconds', 'For how long the oldest of these has been open'),
-  transactionsHanging: gauge('transactions_hanging', 'Transactions that have been open in partitions led here for longer than any may be'),
+  transactionsHanging: gauge(
+    'transactions_hanging',
+    'Transactions that have been open in partitions led here for longer than any may be'
+  ),
   transactionsCommitted: counter('transactions_committed_total', 'Transactions that coordinators here have committed'),
   transactionsAborted: counter('transactions_aborted_total', 'Transactions that coordinators here have aborted'),
 
   peerBytesIn: counter('peer_received_bytes_total', 'Bytes read from other brokers', { perThread: true }),
   peerBytesOut: counter('peer_sent_bytes_total', 'Bytes written to other brokers', { perThread: true }),
-  peerConnections: gauge('peer_connections', 'Connections that other brokers have made to this one', { perThread: true }),
+  peerConnections: gauge('peer_connections', 'Connections that other brokers have made to this one', {
+    perThread: true
+  }),
   peerLinks: gauge('peer_links', 'Connections to other brokers that are open', { perThread: true }),
   peersDown: gauge('peers_down', 'Other brokers that do not answer'),
-  peerDropped: counters('peer_dropped_messages_total', 'Messages between brokers that were dropped, by reason', 'reason', peerDropReasons),
-  peerRefusals: counters('peer_refusals_total', 'Connections and questions of other brokers that were refused, by reason', 'reason', peerRefusalReasons),
+  peerDropped: counters(
+    'peer_dropped_messages_total',
+    'Messages between brokers that were dropped, by reason',
+    'reason',
+    peerDropReasons
+  ),
+  peerRefusals: counters(
+    'peer_refusals_total',
+    'Connections and questions of other brokers that were refused, by reason',
+    'reason',
+    peerRefusalReasons
+  ),
 
   loopLagSeconds: gauge('event_loop_lag_seconds', 'How late the last beat of the thread was', { perThread: true }),
-  loopUtilization: gauge('event_loop_utilization_ratio', 'Share of time the thread was busy since the last beat', { perThread: true })
+  loopUtilization: gauge('event_loop_utilization_ratio', 'Share of time the thread was busy since the last beat', {
+    perThread: true
+  })
 } as const satisfies Record<string, Metric>
 
 /** All metrics in the order of their words. */

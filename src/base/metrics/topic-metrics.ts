@@ -28,10 +28,18 @@ function declare (kind: MetricKind, name: string, help: string): TopicMetric {
 
 export const topicMetrics = {
   appendedRecords: declare('counter', 'topic_appended_records_total', 'Records appended by leaders here, by topic'),
-  appendedBytes: declare('counter', 'topic_appended_bytes_total', 'Bytes of record batches appended by leaders here, by topic'),
+  appendedBytes: declare(
+    'counter',
+    'topic_appended_bytes_total',
+    'Bytes of record batches appended by leaders here, by topic'
+  ),
   fetchedBytes: declare('counter', 'topic_fetched_bytes_total', 'Bytes of record batches given to clients, by topic'),
   logBytes: declare('gauge', 'topic_log_bytes', 'Bytes of the logs here, by topic'),
-  pendingMessages: declare('gauge', 'topic_pending_messages', 'Delayed and half messages that wait in partitions led here, by topic')
+  pendingMessages: declare(
+    'gauge',
+    'topic_pending_messages',
+    'Delayed and half messages that wait in partitions led here, by topic'
+  )
 }
 export const topicMetricList: readonly TopicMetric[] = declared
 const slotWords = idWords + declared.length
@@ -85,7 +93,9 @@ export class TopicMetrics {
     if (counts === undefined) {
       const at = this.#free.pop()
       counts = new TopicCounts(this.#words, at ?? this.#rest)
-      if (at !== undefined) for (let i = 0; i < idWords; i++) this.#words[at + i] = parseInt(topicId.slice(i * 8, i * 8 + 8), 16)
+      if (at !== undefined) {
+        for (let i = 0; i < idWords; i++) this.#words[at + i] = parseInt(topicId.slice(i * 8, i * 8 + 8), 16)
+      }
       this.#topics.set(topicId, counts)
     }
     return counts
@@ -122,5 +132,7 @@ export function sumTopicMetrics (shared: SharedArrayBuffer, threads: number): Ma
 
 function idAt (words: Float64Array, at: number): TopicId | undefined {
   const parts = words.subarray(at, at + idWords)
-  return parts.every(word => word === 0) ? undefined : [...parts].map(word => word.toString(16).padStart(8, '0')).join('') as TopicId
+  return parts.every(word => word === 0)
+    ? undefined
+    : [...parts].map(word => word.toString(16).padStart(8, '0')).join('') as TopicId
 }

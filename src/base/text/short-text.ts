@@ -14,7 +14,8 @@ export function readText (bytes: Uint8Array, start: number, length: number): str
   if (length > tableBytesMax) return decoder.decode(bytes.subarray(start, start + length))
   const last = start + length - 1
   // Names that are numbered differ in their last two characters.
-  const slot = (length * 31 + bytes[start]! * 7 + bytes[start + (length >> 1)]! * 13 + bytes[last]! * 17 + bytes[Math.max(last - 1, start)]! * 37) & (slots - 1)
+  const slot = (length * 31 + bytes[start]! * 7 + bytes[start + (length >> 1)]! * 13 + bytes[last]! * 17 +
+    bytes[Math.max(last - 1, start)]! * 37) & (slots - 1)
   const known = table[slot]
   if (known !== undefined && known.length === length) {
     let i = 0

@@ -1,6 +1,16 @@
 /** Durations and sizes as people write them: `5s`, `1h 30m`, `30 minutes`, `PT1H`, `64MiB`. */
 const durationMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-const sizeBytes = { B: 1, KB: 1000, MB: 1e6, GB: 1e9, TB: 1e12, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3, TiB: 1024 ** 4 } as const
+const sizeBytes = {
+  B: 1,
+  KB: 1000,
+  MB: 1e6,
+  GB: 1e9,
+  TB: 1e12,
+  KiB: 1024,
+  MiB: 1024 ** 2,
+  GiB: 1024 ** 3,
+  TiB: 1024 ** 4
+} as const
 export type DurationUnit = keyof typeof durationMs
 export type SizeUnit = keyof typeof sizeBytes
 
@@ -86,7 +96,8 @@ export const exactDuration = (ms: number): string => inLargestUnit(ms, durationM
 export const exactSize = (bytes: number): string => inLargestUnit(bytes, sizeBytes)
 
 function inLargestUnit (value: number, scales: Record<string, number>): string {
-  const [unit, scale] = Object.entries(scales).filter(([, scale]) => value % scale === 0 && scale <= Math.max(1, value)).reduce((best, next) => next[1] > best[1] ? next : best)
+  const [unit, scale] = Object.entries(scales).filter(([, scale]) => value % scale === 0 && scale <= Math.max(1, value))
+    .reduce((best, next) => next[1] > best[1] ? next : best)
   return `${value / scale}${unit}`
 }
 

@@ -21,7 +21,10 @@ export class LostLeaders {
   writeLost (): void {
     if (this.#lost.length === 0) return
     const { length: count } = this.#lost
-    this.#logger.info({ count, partitions: this.#lost.slice(0, namesMax) }, 'this broker no longer leads some partitions')
+    this.#logger.info(
+      { count, partitions: this.#lost.slice(0, namesMax) },
+      'this broker no longer leads some partitions'
+    )
     this.#lost = []
   }
 

@@ -6,7 +6,14 @@ import type { Expired, OnExpired } from '../../log/retention.ts'
 /** Partitions look at about the same time: what they give up within this is one line. */
 const gatherMs = 2000
 
-interface Report { partitions: number, segments: number, records: number, bytes: number, tooOld: number, limits: Parameters<OnExpired>[1] }
+interface Report {
+  partitions: number
+  segments: number
+  records: number
+  bytes: number
+  tooOld: number
+  limits: Parameters<OnExpired>[1]
+}
 
 export interface RetentionReportOptions {
   /** Calls back each so many milliseconds, until what it returns is called. */

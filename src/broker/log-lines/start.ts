@@ -20,4 +20,5 @@ export function changedSettings (config: BrokerConfig): Record<string, unknown> 
   return Object.fromEntries(changed.map(name => [settings[name].key, config[name]]))
 }
 
-export const jobsPortTaken = 'another program listens on the port for jobs, so this broker serves none; choose another with --jobs-port, or 0'
+export const jobsPortTaken =
+  'another program listens on the port for jobs, so this broker serves none; choose another with --jobs-port, or 0'

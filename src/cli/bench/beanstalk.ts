@@ -22,7 +22,11 @@ export class Beanstalk {
       .setEncoding('latin1')
       .setTimeout(timeoutMs)
       .on('data', (text: string) => this.#take(text))
-      .on('error', (error: NodeJS.ErrnoException) => this.#fail(new ConnectionError(address, error.code ?? error.message, { cause: error })))
+      .on(
+        'error',
+        (error: NodeJS.ErrnoException) =>
+          this.#fail(new ConnectionError(address, error.code ?? error.message, { cause: error }))
+      )
       .on('timeout', () => this.#fail(new ConnectionError(address, 'TIMEOUT')))
       .on('close', () => this.#fail(new ConnectionError(address, 'ENDED')))
   }
@@ -34,8 +38,14 @@ export class Beanstalk {
       this.#waiting.push({ resolve, reject })
       this.#socket.write(command + lineEnd, 'latin1')
     })
-    if (words[0] === 'JOB_TOO_BIG') throw new Error('the job queue takes no jobs of this --size; see jobs_max_bytes in its configuration, or -z of beanstalkd')
-    if (words[0] !== wanted) throw new Error(`the job queue answered ${words.join(' ')} to ${command.split(/\s/, 1)[0]!}`)
+    if (words[0] === 'JOB_TOO_BIG') {
+      throw new Error(
+        'the job queue takes no jobs of this --size; see jobs_max_bytes in its configuration, or -z of beanstalkd'
+      )
+    }
+    if (words[0] !== wanted) {
+      throw new Error(`the job queue answered ${words.join(' ')} to ${command.split(/\s/, 1)[0]!}`)
+    }
     return words
   }
 

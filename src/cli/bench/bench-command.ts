@@ -41,11 +41,21 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
     stopCode = code
     stop.abort()
   })
-  const progress = await showProgress('{broker} [{bar}] {percentage} %  {rate} messages/s', 100, { broker: subjects[0]!.name, rate: '0' })
+  const progress = await showProgress('{broker} [{bar}] {percentage} %  {rate} messages/s', 100, {
+    broker: subjects[0]!.name,
+    rate: '0'
+  })
   try {
     for (let round = 0; round < options.rounds; round++) {
       for (const { name, brokers, rounds } of subjects) {
-        rounds.push(await measure(brokers, options, (share, rate) => progress?.update(Math.round(share * 100), { broker: name, rate: whole(rate) }), stop.signal))
+        rounds.push(
+          await measure(
+            brokers,
+            options,
+            (share, rate) => progress?.update(Math.round(share * 100), { broker: name, rate: whole(rate) }),
+            stop.signal
+          )
+        )
       }
     }
   } catch (error) {
@@ -59,37 +69,65 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
 /** Of each number its own. */
 function medianOf (rounds: readonly Measured[]): Measured {
   const names = Object.keys(rounds[0]!) as Array<keyof Measured>
-  const median = (name: keyof Measured): number | null => rounds.map(round => round[name]).sort((a, b) => (a ?? 0) - (b ?? 0))[Math.floor((rounds.length - 1) / 2)]!
+  const median = (name: keyof Measured): number | null =>
+    rounds.map(round => round[name]).sort((a, b) => (a ?? 0) - (b ?? 0))[Math.floor((rounds.length - 1) / 2)]!
   return Object.fromEntries(names.map(name => [name, median(name)])) as unknown as Measured
 }
 
 /** What was measured. */
-function describeOptions ({ load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression }, durationMs, rounds, partitions, replicas }: BenchOptions): object {
+function describeOptions (
+  {
+    load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression },
+    durationMs,
+    rounds,
+    partitions,
+    replicas
+  }: BenchOptions
+): object {
   const forAll = { work, durationMs, rounds, threads, connections, valueBytes, rate }
-  return work === 'jobs' ? forAll : { ...forAll, partitions, replicas, inFlight, batch, acks: acks === -1 ? 'all' : acks, compression }
+  return work === 'jobs'
+    ? forAll
+    : { ...forAll, partitions, replicas, inFlight, batch, acks: acks === -1 ? 'all' : acks, compression }
 }
 
 type Ratio = { readonly [K in keyof Measured]: number | null }
 
 const ratioOf = (first: Measured, second: Measured): Ratio =>
-  Object.fromEntries((Object.keys(first) as Array<keyof Measured>).filter(name => name in second && typeof first[name] !== 'string')
-    .map(name => [name, first[name] === null || !second[name] ? null : first[name] / second[name]])) as unknown as Ratio
+  Object.fromEntries(
+    (Object.keys(first) as Array<keyof Measured>).filter(name => name in second && typeof first[name] !== 'string')
+      .map(name => [name, first[name] === null || !second[name] ? null : first[name] / second[name]])
+  ) as unknown as Ratio
 
 const whole = (value: number): string => Math.round(value).toLocaleString('en')
 const short = (value: number): string => value >= 100 ? whole(value) : value.toPrecision(3)
 
-function printResults (work: Work, results: ReadonlyArray<Measured & { readonly broker: string }>, ratio: Ratio | undefined): void {
+function printResults (
+  work: Work,
+  results: ReadonlyArray<Measured & { readonly broker: string }>,
+  ratio: Ratio | undefined
+): void {
   const what = work === 'jobs' ? 'jobs/s' : 'messages/s'
   const table = new Table(['broker', what, 'bytes/s', 'p50 ms', 'p99 ms', 'p99.9 ms', 'cores busy', `${what} per core`])
   for (const { broker, messagesPerSecond, bytesPerSecond, p50Ms, p99Ms, p999Ms, cores, messagesPerCore } of results) {
     table.push([
-      broker, whole(messagesPerSecond), formatBytes(Math.round(bytesPerSecond)), short(p50Ms), short(p99Ms), short(p999Ms),
-      cores === null ? 'unknown' : short(cores), messagesPerCore === null ? 'unknown' : whole(messagesPerCore)
+      broker,
+      whole(messagesPerSecond),
+      formatBytes(Math.round(bytesPerSecond)),
+      short(p50Ms),
+      short(p99Ms),
+      short(p999Ms),
+      cores === null ? 'unknown' : short(cores),
+      messagesPerCore === null ? 'unknown' : whole(messagesPerCore)
     ])
   }
   if (ratio !== undefined) {
     const times = (value: number | null): string => value === null ? 'unknown' : `× ${short(value)}`
-    table.push(['first to second', ...(['messagesPerSecond', 'bytesPerSecond', 'p50Ms', 'p99Ms', 'p999Ms', 'cores', 'messagesPerCore'] as const).map(name => times(ratio[name]))])
+    table.push([
+      'first to second',
+      ...(['messagesPerSecond', 'bytesPerSecond', 'p50Ms', 'p99Ms', 'p999Ms', 'cores', 'messagesPerCore'] as const).map(
+        name => times(ratio[name])
+      )
+    ])
   }
   console.log(table.toString())
 }

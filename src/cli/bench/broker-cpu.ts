@@ -13,18 +13,23 @@ const ticksPerSecond = 100
 export async function brokersCpu (addresses: readonly HostPort[]): Promise<(() => Promise<number>) | undefined> {
   const readers = await Promise.all(addresses.map(brokerCpu))
   if (readers.includes(undefined)) return undefined
-  return async () => (await Promise.all(readers.map(async read => await read!()))).reduce((sum, seconds) => sum + seconds, 0)
+  return async () =>
+    (await Promise.all(readers.map(async read => await read!()))).reduce((sum, seconds) => sum + seconds, 0)
 }
 
 async function brokerCpu (address: HostPort): Promise<(() => Promise<number>) | undefined> {
   const pid = listenerOf(address)
   if (pid !== undefined) return async () => cpuOfProcess(pid)
-  return await cpuOfPage(address).catch(() => undefined) === undefined ? undefined : async () => (await cpuOfPage(address))!
+  return await cpuOfPage(address).catch(() => undefined) === undefined
+    ? undefined
+    : async () => (await cpuOfPage(address))!
 }
 
 async function cpuOfPage (address: HostPort): Promise<number | undefined> {
   const answer = await fetch(`http://${formatAddress(address)}/metrics`, { signal: AbortSignal.timeout(answerMs) })
-  const values = [...(await answer.text()).matchAll(/^process_cpu_(?:user|system)_seconds_total (\S+)$/gm)].map(([, value]) => Number(value))
+  const values = [...(await answer.text()).matchAll(/^process_cpu_(?:user|system)_seconds_total (\S+)$/gm)].map((
+    [, value]
+  ) => Number(value))
   return values.length === 2 ? values[0]! + values[1]! : undefined
 }
 
@@ -40,9 +45,15 @@ const localHosts = new Set(['127.0.0.1', '::1', 'localhost'])
 function listenerOf ({ host, port }: HostPort): string | undefined {
   if (!localHosts.has(host)) return undefined
   try {
-    const sockets = new Set(['tcp', 'tcp6'].flatMap(file => readFileSync(`/proc/net/${file}`, 'latin1').split('\n').slice(1)).map(line => line.trim().split(/\s+/))
-      // State 0A is a socket that listens; the ninth field after it names the socket.
-      .filter(([, local, , state]) => state === '0A' && parseInt(local!.split(':')[1]!, 16) === port).map(fields => `socket:[${fields[9]}]`))
+    const sockets = new Set(
+      ['tcp', 'tcp6'].flatMap(file => readFileSync(`/proc/net/${file}`, 'latin1').split('\n').slice(1)).map(line =>
+        line.trim().split(/\s+/)
+      )
+        // State 0A is a socket that listens; the ninth field after it names the socket.
+        .filter(([, local, , state]) => state === '0A' && parseInt(local!.split(':')[1]!, 16) === port).map(fields =>
+          `socket:[${fields[9]}]`
+        )
+    )
     return readdirSync('/proc').find(pid => /^\d+$/.test(pid) && holdsOne(pid, sockets))
   } catch {
     return undefined

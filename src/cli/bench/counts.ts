@@ -17,7 +17,8 @@ const finestMs = 0.001
 const classes = 1050
 const perThread = 2 + classes
 
-export const sharedCounts = (threads: number): SharedArrayBuffer => new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * (1 + threads * perThread))
+export const sharedCounts = (threads: number): SharedArrayBuffer =>
+  new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * (1 + threads * perThread))
 
 /** The row of one thread. */
 export class ThreadCounts {
@@ -62,9 +63,13 @@ export class Counted {
     return new Counted(this.#sums.map((sum, i) => sum - before.#sums[i]!))
   }
 
-  get messages (): number { return this.#sums[0]! }
+  get messages (): number {
+    return this.#sums[0]!
+  }
 
-  get bytes (): number { return this.#sums[1]! }
+  get bytes (): number {
+    return this.#sums[1]!
+  }
 
   /** Returns the latency in milliseconds that this share of the requests did not exceed, 1 % off at most; 0 without any. */
   latency (share: number): number {

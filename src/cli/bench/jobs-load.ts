@@ -10,21 +10,23 @@ export async function doJobs (load: ThreadLoad, counts: ThreadCounts): Promise<v
   const { brokers, timeoutMs, topic: tube, valueBytes, rate, connections } = load
   const put = `put 0 0 60 ${valueBytes}\r\n${sampleText(valueBytes)}`
   const reserve = `reserve-with-timeout ${Math.ceil(timeoutMs / 2000)}`
-  await Promise.all(ownConnections(load).map(async () => {
-    const queue = new Beanstalk(brokers[0]!, timeoutMs)
-    try {
-      await queue.ask(`use ${tube}`, 'USING')
-      await queue.ask(`watch ${tube}`, 'WATCHING')
-      await queue.ask('ignore default', 'WATCHING')
-      const pace = new Pace(rate / connections, counts)
-      for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
-        await queue.ask(put, 'INSERTED')
-        const [, id] = await queue.ask(reserve, 'RESERVED')
-        await queue.ask(`delete ${id}`, 'DELETED')
-        counts.add(1, valueBytes, systemClock.monotonicMs() - dueMs)
+  await Promise.all(
+    ownConnections(load).map(async () => {
+      const queue = new Beanstalk(brokers[0]!, timeoutMs)
+      try {
+        await queue.ask(`use ${tube}`, 'USING')
+        await queue.ask(`watch ${tube}`, 'WATCHING')
+        await queue.ask('ignore default', 'WATCHING')
+        const pace = new Pace(rate / connections, counts)
+        for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
+          await queue.ask(put, 'INSERTED')
+          const [, id] = await queue.ask(reserve, 'RESERVED')
+          await queue.ask(`delete ${id}`, 'DELETED')
+          counts.add(1, valueBytes, systemClock.monotonicMs() - dueMs)
+        }
+      } finally {
+        queue.close()
       }
-    } finally {
-      queue.close()
-    }
-  }))
+    })
+  )
 }

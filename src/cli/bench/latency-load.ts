@@ -23,14 +23,23 @@ export async function measureLatency (load: ThreadLoad, counts: ThreadCounts): P
     // A partition that two of them read would count each message twice.
     const own = ownConnections(load).filter(index => index < partitions.length)
     await Promise.all(own.flatMap(index => shareOf(partitions, index, load).map(async partition => {
-      await Promise.all([send(cluster, partition, load, partitions.length, counts), receive(cluster, partition, load, counts)])
+      await Promise.all([
+        send(cluster, partition, load, partitions.length, counts),
+        receive(cluster, partition, load, counts)
+      ])
     })))
   } finally {
     cluster.close()
   }
 }
 
-async function send (cluster: Cluster, { index: partition, leader }: PartitionInfo, load: ThreadLoad, partitions: number, counts: ThreadCounts): Promise<void> {
+async function send (
+  cluster: Cluster,
+  { index: partition, leader }: PartitionInfo,
+  load: ThreadLoad,
+  partitions: number,
+  counts: ThreadCounts
+): Promise<void> {
   const { topic, acks, timeoutMs, valueBytes, rate, inFlight } = load
   const connection = await cluster.openTo(leader)
   const pace = new Pace(rate / partitions, counts)
@@ -41,21 +50,37 @@ async function send (cluster: Cluster, { index: partition, leader }: PartitionIn
       value.writeDoubleBE(dueMs)
       builder.reset()
       builder.append(null, value, systemClock.wallMs())
-      const result = await produceBatch(connection, { topic, partition, acks, timeoutMs }, builder.finish(Codec.none, undefined, 0))
+      const result = await produceBatch(
+        connection,
+        { topic, partition, acks, timeoutMs },
+        builder.finish(Codec.none, undefined, 0)
+      )
       if (acks !== 0) check(result!.errorCode, result!.errorMessage)
     }
   }))
 }
 
-async function receive (cluster: Cluster, { index: partition, leader }: PartitionInfo, { topic, valueBytes }: ThreadLoad, counts: ThreadCounts): Promise<void> {
+async function receive (
+  cluster: Cluster,
+  { index: partition, leader }: PartitionInfo,
+  { topic, valueBytes }: ThreadLoad,
+  counts: ThreadCounts
+): Promise<void> {
   const connection = await cluster.openTo(leader)
   for (let offset = 0; !counts.isStopped;) {
     const { errorCode, partitions: [answer] } = await fetchBatches(connection, topic, [{ partition, offset }], limits)
     check(errorCode || answer!.errorCode)
     const { records } = answer!
     const nowMs = systemClock.monotonicMs()
-    for (let at = 0; at + batchHeaderBytes <= records.length && at + batchBytesOf(records, at) <= records.length; at += batchBytesOf(records, at)) {
-      for (const { value, offsetDelta } of readRecords(records.subarray(at + batchHeaderBytes, at + batchBytesOf(records, at)), recordCountOf(records, at))) {
+    for (
+      let at = 0;
+      at + batchHeaderBytes <= records.length && at + batchBytesOf(records, at) <= records.length;
+      at += batchBytesOf(records, at)
+    ) {
+      for (const { value, offsetDelta } of readRecords(
+        records.subarray(at + batchHeaderBytes, at + batchBytesOf(records, at)),
+        recordCountOf(records, at)
+      )) {
         counts.add(1, valueBytes, nowMs - new DataView(value!.buffer, value!.byteOffset).getFloat64(0))
         offset = baseOffsetOf(records, at) + offsetDelta + 1
       }

@@ -54,10 +54,14 @@ export async function runLoad (load: ThreadLoad): Promise<Cut | undefined> {
 async function runWork (load: ThreadLoad): Promise<void> {
   const counts = new ThreadCounts(load.counts, load.thread)
   switch (load.work) {
-    case 'produce': return await (await import('./produce-load.ts')).produce(load, counts)
-    case 'consume': return await (await import('./consume-load.ts')).consume(load, counts)
-    case 'latency': return await (await import('./latency-load.ts')).measureLatency(load, counts)
-    case 'jobs': return await (await import('./jobs-load.ts')).doJobs(load, counts)
+    case 'produce':
+      return await (await import('./produce-load.ts')).produce(load, counts)
+    case 'consume':
+      return await (await import('./consume-load.ts')).consume(load, counts)
+    case 'latency':
+      return await (await import('./latency-load.ts')).measureLatency(load, counts)
+    case 'jobs':
+      return await (await import('./jobs-load.ts')).doJobs(load, counts)
   }
 }
 

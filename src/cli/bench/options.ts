@@ -44,23 +44,39 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
     return value >= min && value <= max ? value : refuse(flag, text!, `a whole number from ${min} to ${max}`)
   }
   const durationMs = parseSpan('--duration', flags.duration ?? '10s')
-  if (durationMs < 1000 || durationMs > durationMsMax) refuse('--duration', flags.duration!, 'a duration from 1s to 24h')
+  if (durationMs < 1000 || durationMs > durationMsMax) {
+    refuse('--duration', flags.duration!, 'a duration from 1s to 24h')
+  }
   const valueBytes = parseSize(flags.size ?? 100) ?? NaN
   const bytesMin = work === 'latency' ? latencyBytesMin : 1
-  if (!(valueBytes >= bytesMin && valueBytes <= batchBytesMax)) refuse('--size', flags.size!, `a size from ${bytesMin} bytes to 64MiB`)
+  if (!(valueBytes >= bytesMin && valueBytes <= batchBytesMax)) {
+    refuse('--size', flags.size!, `a size from ${bytesMin} bytes to 64MiB`)
+  }
   const threads = number('--threads', flags.threads, 1, 1, 64)
   const partitions = number('--partitions', flags.partitions, 4, 1, 10_000)
   const rate = number('--rate', flags.rate, work === 'latency' ? 1000 : 0, 0, 1e9)
-  const usualBatch = Math.max(1, Math.min(100, Math.floor(usualBatchBytes / valueBytes), rate === 0 ? Infinity : Math.floor(rate / 100)))
+  const usualBatch = Math.max(
+    1,
+    Math.min(100, Math.floor(usualBatchBytes / valueBytes), rate === 0 ? Infinity : Math.floor(rate / 100))
+  )
   const batch = number('--batch', flags.batch, work === 'produce' || work === 'consume' ? usualBatch : 1, 1, 100_000)
-  if (batch * valueBytes > batchBytesMax) refuse('--batch', flags.batch!, `at most ${Math.floor(batchBytesMax / valueBytes)} messages of this --size, which are 64MiB`)
+  if (batch * valueBytes > batchBytesMax) {
+    refuse(
+      '--batch',
+      flags.batch!,
+      `at most ${Math.floor(batchBytesMax / valueBytes)} messages of this --size, which are 64MiB`
+    )
+  }
   return {
     load: {
       work,
       timeoutMs,
       threads,
       // For latency, each partition has a producer and a consumer.
-      connections: Math.max(threads, number('--connections', flags.connections, work === 'latency' ? partitions : threads, 1, 10_000)),
+      connections: Math.max(
+        threads,
+        number('--connections', flags.connections, work === 'latency' ? partitions : threads, 1, 10_000)
+      ),
       inFlight: number('--in-flight', flags.inFlight, 5, 1, 100),
       valueBytes,
       batch,
@@ -73,6 +89,8 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
     partitions,
     replicas: number('--replicas', flags.replicas, 1, 1, 1000),
     jobsPort: number('--jobs-port', flags.jobsPort, 11_300, 1, 65_535),
-    compare: flags.compare?.split(',').map(text => parseAddress(text) ?? refuse('--compare', flags.compare!, 'HOST:PORT'))
+    compare: flags.compare?.split(',').map(text =>
+      parseAddress(text) ?? refuse('--compare', flags.compare!, 'HOST:PORT')
+    )
   }
 }

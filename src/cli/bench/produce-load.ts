@@ -16,28 +16,39 @@ export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<
   try {
     const { partitions } = await cluster.topic(load.topic)
     const batch = batchOf(load)
-    await Promise.all(ownConnections(load).map(async index => {
-      const own = shareOf(partitions, index, load)
-      const connections = new Map<number, Connection>()
-      for (const { leader } of own) if (!connections.has(leader)) connections.set(leader, await cluster.openTo(leader))
-      const pace = new Pace(load.rate / load.batch / load.connections, counts)
-      let next = 0
-      await Promise.all(Array.from({ length: load.inFlight }, async () => {
-        for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
-          const { index: partition, leader } = own[next++ % own.length]!
-          const result = await produceBatch(connections.get(leader)!, { topic: load.topic, partition, acks: load.acks, timeoutMs: load.timeoutMs }, batch)
-          if (load.acks !== 0) check(result!.errorCode, result!.errorMessage)
-          counts.add(load.batch, load.batch * load.valueBytes, systemClock.monotonicMs() - dueMs)
+    await Promise.all(
+      ownConnections(load).map(async index => {
+        const own = shareOf(partitions, index, load)
+        const connections = new Map<number, Connection>()
+        for (const { leader } of own) {
+          if (!connections.has(leader)) connections.set(leader, await cluster.openTo(leader))
         }
-      }))
-    }))
+        const pace = new Pace(load.rate / load.batch / load.connections, counts)
+        let next = 0
+        await Promise.all(Array.from({ length: load.inFlight }, async () => {
+          for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
+            const { index: partition, leader } = own[next++ % own.length]!
+            const result = await produceBatch(connections.get(leader)!, {
+              topic: load.topic,
+              partition,
+              acks: load.acks,
+              timeoutMs: load.timeoutMs
+            }, batch)
+            if (load.acks !== 0) check(result!.errorCode, result!.errorMessage)
+            counts.add(load.batch, load.batch * load.valueBytes, systemClock.monotonicMs() - dueMs)
+          }
+        }))
+      })
+    )
   } finally {
     cluster.close()
   }
 }
 
 /** Each message has another value, as in life: what repeats in a batch compresses too well. */
-export function batchOf ({ batch, valueBytes, compression }: Pick<Load, 'batch' | 'valueBytes' | 'compression'>): Uint8Array {
+export function batchOf (
+  { batch, valueBytes, compression }: Pick<Load, 'batch' | 'valueBytes' | 'compression'>
+): Uint8Array {
   const builder = new BatchBuilder(Infinity)
   const nowMs = systemClock.wallMs()
   for (let i = 0; i < batch; i++) builder.append(null, sampleText(valueBytes), nowMs)

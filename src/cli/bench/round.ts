@@ -50,7 +50,12 @@ const keptBytes = 2 ** 30
 const usualBatchBytesMax = 1_000_000
 const recordOverheadMax = 100
 
-export async function measure (brokers: readonly HostPort[], options: BenchOptions, onProgress: OnProgress, signal: AbortSignal): Promise<Measured> {
+export async function measure (
+  brokers: readonly HostPort[],
+  options: BenchOptions,
+  onProgress: OnProgress,
+  signal: AbortSignal
+): Promise<Measured> {
   const load: Load = { ...options.load, brokers, topic: `ringmq-bench-${uuidHex(cryptoChance).slice(0, 8)}` }
   if (load.work === 'jobs') return await run(load, brokers, options.durationMs, onProgress, signal)
   const cluster = new Cluster(load)
@@ -79,21 +84,32 @@ export async function reach (brokers: readonly HostPort[], { load: { work, timeo
   } else {
     const cluster = new Cluster({ brokers, timeoutMs })
     // A port of another protocol accepts connections, too.
-    await cluster.any().then(async connection => await connection.ask(describeCluster, 0, {})).finally(() => cluster.close())
+    await cluster.any().then(async connection => await connection.ask(describeCluster, 0, {})).finally(() =>
+      cluster.close()
+    )
   }
 }
 
 function tellLeft ({ topic, brokers }: Load, error: unknown): void {
   if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return
   const command = commandLine(`delete-topic --topic ${topic}`, brokers.map(formatAddress))
-  printNote(`ringmq: topic ${topic} may be left there (${error instanceof Error ? error.message : String(error)}); delete it with: ${command}`)
+  printNote(
+    `ringmq: topic ${topic} may be left there (${
+      error instanceof Error ? error.message : String(error)
+    }); delete it with: ${command}`
+  )
 }
 
 /** What was only written to be measured must not fill the disk, and a batch that the user wants is one that the topic takes. */
 function settingsFor ({ work, batch, valueBytes }: Load): Array<{ name: string, value: string }> {
   const batchBytes = batch * (valueBytes + recordOverheadMax)
   return [
-    ...work === 'consume' ? [] : [{ name: 'retention.bytes', value: String(keptBytes) }, { name: 'segment.bytes', value: String(keptBytes / 8) }],
+    ...work === 'consume'
+      ? []
+      : [
+        { name: 'retention.bytes', value: String(keptBytes) },
+        { name: 'segment.bytes', value: String(keptBytes / 8) }
+      ],
     ...batchBytes < usualBatchBytesMax ? [] : [{ name: 'max.message.bytes', value: String(batchBytes) }]
   ]
 }
@@ -102,7 +118,9 @@ async function fill (load: Load, signal: AbortSignal): Promise<void> {
   const messages = Math.min(filledMessages, Math.ceil(filledBytesMax / load.valueBytes))
   await withThreads({ ...load, work: 'produce', rate: 0 }, signal, async (counts, signal) => {
     await firstMessage(counts, signal)
-    for (let passedMs = 0; passedMs < fillMsMax && Counted.now(counts).messages < messages; passedMs += lookMs) await setTimeout(lookMs, undefined, { signal })
+    for (let passedMs = 0; passedMs < fillMsMax && Counted.now(counts).messages < messages; passedMs += lookMs) {
+      await setTimeout(lookMs, undefined, { signal })
+    }
   })
 }
 
@@ -110,7 +128,13 @@ async function firstMessage (counts: SharedArrayBuffer, signal: AbortSignal): Pr
   while (Counted.now(counts).messages === 0) await setTimeout(lookMs, undefined, { signal })
 }
 
-async function run (load: Load, brokers: readonly HostPort[], durationMs: number, onProgress: OnProgress, signal: AbortSignal): Promise<Measured> {
+async function run (
+  load: Load,
+  brokers: readonly HostPort[],
+  durationMs: number,
+  onProgress: OnProgress,
+  signal: AbortSignal
+): Promise<Measured> {
   const cpu = await brokersCpu(brokers)
   return await withThreads(load, signal, async (counts, signal) => {
     await firstMessage(counts, signal)
@@ -138,12 +162,22 @@ async function run (load: Load, brokers: readonly HostPort[], durationMs: number
 
 function failureOf ({ address, code }: Cut, timeoutMs: number): CliError {
   return code === 'TIMEOUT'
-    ? new CliError(`the broker at ${address} did not answer within ${timeoutMs} ms during the run; try less load, or a longer --timeout`, exitCode.timedOut)
-    : new CliError(`the connection to the broker at ${address} failed during the run (${code}); if the broker still runs, its log says why`, exitCode.unreachable)
+    ? new CliError(
+      `the broker at ${address} did not answer within ${timeoutMs} ms during the run; try less load, or a longer --timeout`,
+      exitCode.timedOut
+    )
+    : new CliError(
+      `the connection to the broker at ${address} failed during the run (${code}); if the broker still runs, its log says why`,
+      exitCode.unreachable
+    )
 }
 
 /** Runs a load on threads of its own while `watch` does. The first failure of any of them ends all. */
-async function withThreads<T> (load: Load, signal: AbortSignal, watch: (counts: SharedArrayBuffer, signal: AbortSignal) => Promise<T>): Promise<T> {
+async function withThreads<T> (
+  load: Load,
+  signal: AbortSignal,
+  watch: (counts: SharedArrayBuffer, signal: AbortSignal) => Promise<T>
+): Promise<T> {
   const { threads, timeoutMs } = load
   const counts = sharedCounts(threads)
   const offload = new Offload({ threadsMax: threads, queueMax: threads })
@@ -155,7 +189,12 @@ async function withThreads<T> (load: Load, signal: AbortSignal, watch: (counts: 
   }))
   try {
     // They end only when they are told to, or by a failure.
-    return await Promise.race([watch(counts, AbortSignal.any([signal, ended.signal])), loads.then(() => { throw new Error('the load has ended by itself') })])
+    return await Promise.race([
+      watch(counts, AbortSignal.any([signal, ended.signal])),
+      loads.then(() => {
+        throw new Error('the load has ended by itself')
+      })
+    ])
   } finally {
     ended.abort()
     stopThreads(counts)

@@ -1,7 +1,23 @@
 /** Values that look like the JSON of applications, which compresses to about a third. */
 import { cryptoChance, seededChance } from '../../base/prng.ts'
 
-const words = ['order', 'customer', 'amount', 'status', 'paid', 'address', 'street', 'product', 'lamp', 'quantity', 'created', 'shipping', 'express', 'true', 'null']
+const words = [
+  'order',
+  'customer',
+  'amount',
+  'status',
+  'paid',
+  'address',
+  'street',
+  'product',
+  'lamp',
+  'quantity',
+  'created',
+  'shipping',
+  'express',
+  'true',
+  'null'
+]
 
 const chance = seededChance(cryptoChance.uint32())
 

@@ -3,7 +3,15 @@ import { resolve } from 'node:path'
 import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { ConfigFile } from '../../base/config/config-file.ts'
-import { type BrokerConfig, type LoadedConfig, loadConfig, type SettingName, settingFlag, settingNames, settings } from '../../base/config/config.ts'
+import {
+  type BrokerConfig,
+  type LoadedConfig,
+  loadConfig,
+  type SettingName,
+  settingFlag,
+  settingNames,
+  settings
+} from '../../base/config/config.ts'
 import { type Setting, withoutEffect } from '../../base/config/setting.ts'
 import { type Command, Option } from 'commander'
 import type { Broker } from '../../broker/broker.ts'
@@ -26,8 +34,14 @@ export function addBrokerFlags (command: Command): Command {
   for (const name of settingNames) {
     const { fallback, meaning, unused }: Setting = settings[name]
     const isSwitch = typeof fallback === 'boolean'
-    const about = `${meaning} (default: ${fallback === '' ? 'none' : String(fallback)}${unused === undefined ? '' : `; ${withoutEffect(unused)}`})`.replaceAll('`', '')
-    command.addOption(new Option(`${settingFlag(name)} ${isSwitch ? '[value]' : '<value>'}`, about).helpGroup(unused === undefined ? 'Settings:' : 'Settings that are accepted and not used:'))
+    const about = `${meaning} (default: ${fallback === '' ? 'none' : String(fallback)}${
+      unused === undefined ? '' : `; ${withoutEffect(unused)}`
+    })`.replaceAll('`', '')
+    command.addOption(
+      new Option(`${settingFlag(name)} ${isSwitch ? '[value]' : '<value>'}`, about).helpGroup(
+        unused === undefined ? 'Settings:' : 'Settings that are accepted and not used:'
+      )
+    )
   }
   return command
 }
@@ -37,7 +51,8 @@ export type BrokerFlags = Readonly<Record<string, unknown>>
 
 /** The settings among the flags, by name. */
 export function givenFlags (flags: BrokerFlags): Array<[name: SettingName, value: unknown]> {
-  return settingNames.map(name => [name, flags[camelCase(settingFlag(name).slice(2))]] as [SettingName, unknown]).filter(([, value]) => value !== undefined)
+  return settingNames.map(name => [name, flags[camelCase(settingFlag(name).slice(2))]] as [SettingName, unknown])
+    .filter(([, value]) => value !== undefined)
 }
 
 /** What a broker with these flags would start with, here. @throws ConfigError */
@@ -46,26 +61,47 @@ export function loadBrokerConfig (flags: BrokerFlags, file: ConfigFile | undefin
 }
 
 export async function runBroker (flags: BrokerFlags): Promise<void> {
-  const { config, given, warnings } = loadBrokerConfig(flags, typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined)
+  const { config, given, warnings } = loadBrokerConfig(
+    flags,
+    typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined
+  )
   for (const warning of warnings) console.error(`ringmq: ${warning}`)
   // The system does not end the first process of a container by a signal for which it has no listener.
   const allowSignals = onStopSignal(code => process.exit(code))
   const { startBroker } = await import('../../broker/broker.ts')
   // A thread that cannot be ended would keep its partitions down: a service manager starts the process anew.
-  const onStuck = (): void => { process.kill(process.pid, 'SIGKILL') }
+  const onStuck = (): void => {
+    process.kill(process.pid, 'SIGKILL')
+  }
   // Otherwise the log lines themselves are on the terminal.
   const logsToFile = config.logDir !== '' || config.loggingFile !== ''
   const onStartNews = (text: string): void => console.error(`ringmq: ${text}`)
   let late: NodeJS.Timeout | undefined
   const onFolderLost = (): void => {
-    console.error(`ringmq: the data folder ${resolve(config.dataDir)} was removed or replaced; messages acknowledged since then are lost`)
+    console.error(
+      `ringmq: the data folder ${
+        resolve(config.dataDir)
+      } was removed or replaced; messages acknowledged since then are lost`
+    )
     process.exit(exitCode.folderLost)
   }
-  const broker = await startBroker(config, { mayMissJobs: !given.has('jobsPort'), onStuck, onFolderLost, onStopProgress: () => late?.refresh(), ...logsToFile ? { onStartNews } : {} }).catch((error: NodeJS.ErrnoException) => { throw startFailure(error, config) })
+  const broker = await startBroker(config, {
+    mayMissJobs: !given.has('jobsPort'),
+    onStuck,
+    onFolderLost,
+    onStopProgress: () => late?.refresh(),
+    ...logsToFile ? { onStartNews } : {}
+  }).catch((error: NodeJS.ErrnoException) => {
+    throw startFailure(error, config)
+  })
   // Before anybody can know that it runs: who reads that it is ready may stop it at once.
   const stopped = closeOnSignal(async () => {
     late = setTimeout(() => {
-      console.error(`ringmq: stopping made no progress for ${closeMs / 1000} s, so the process ends; acknowledged messages are safe, and the next start checks the logs`)
+      console.error(
+        `ringmq: stopping made no progress for ${
+          closeMs / 1000
+        } s, so the process ends; acknowledged messages are safe, and the next start checks the logs`
+      )
       process.exit(1)
     }, closeMs)
     await broker.close().finally(() => clearTimeout(late))
@@ -102,13 +138,22 @@ function startFailure (error: NodeJS.ErrnoException & { readonly port?: number }
   const where = formatAddress({ host: config.bindAddr, port })
   const flag = port === config.jobsPort ? '--jobs-port' : port === config.bindPort ? '--bind-port' : '--thread-port'
   switch (error.code) {
-    case 'EADDRINUSE': return new CliError(`cannot start: another program listens on ${where}; stop it, or choose another port with ${flag}`)
+    case 'EADDRINUSE':
+      return new CliError(
+        `cannot start: another program listens on ${where}; stop it, or choose another port with ${flag}`
+      )
     case 'EADDRNOTAVAIL':
-    case 'ENOTFOUND': return new CliError(`cannot start: ${config.bindAddr} is no address of this machine; choose another with --bind-addr`)
+    case 'ENOTFOUND':
+      return new CliError(
+        `cannot start: ${config.bindAddr} is no address of this machine; choose another with --bind-addr`
+      )
     case 'ENOSPC':
-    case 'EDQUOT': return new CliError(`cannot start: the disk of ${resolve(config.dataDir)} is full`)
-    case 'EACCES': return new CliError(`cannot start: no permission (${error.message}); choose another --bind-port or --data-dir`)
-    default: return new CliError(`cannot start: ${error.message}`)
+    case 'EDQUOT':
+      return new CliError(`cannot start: the disk of ${resolve(config.dataDir)} is full`)
+    case 'EACCES':
+      return new CliError(`cannot start: no permission (${error.message}); choose another --bind-port or --data-dir`)
+    default:
+      return new CliError(`cannot start: ${error.message}`)
   }
 }
 
@@ -122,7 +167,9 @@ function banner (config: BrokerConfig, { address, port, jobsPort, threads, threa
     `  threads  ${threads}${threadPorts.length === 0 ? '' : `, on ports ${threadPorts[0]} to ${threadPorts.at(-1)}`}`,
     `  health   curl http://${here}/health`,
     ...jobsPort === 0 ? [] : [`  jobs     clients of beanstalkd on port ${jobsPort}`],
-    ...config.deduplicationEnabled ? ['  dedup    new topics store equal messages only once (deduplication_enabled)'] : [],
+    ...config.deduplicationEnabled
+      ? ['  dedup    new topics store equal messages only once (deduplication_enabled)']
+      : [],
     'Try next, in another terminal:',
     `  ${programName} create-topic --topic demo --partitions 3${broker}`,
     `  ${programName} produce --topic demo --message 'hello' --count 5${broker}`,

@@ -25,7 +25,12 @@ export function checkConfig (path: string, flags: BrokerFlags): void {
 
 export function showConfig (flags: BrokerFlags): void {
   const { settings, config, given } = load(flags.config as string | undefined, flags)
-  const shown = Object.entries(settings).map(([name, { key, unit }]) => ({ key, value: config[name], unit, from: given.get(name) ?? 'default' }))
+  const shown = Object.entries(settings).map(([name, { key, unit }]) => ({
+    key,
+    value: config[name],
+    unit,
+    from: given.get(name) ?? 'default'
+  }))
   if (flags.json === true) return printJson(shown)
   const table = new Table(['setting', 'value', 'from'])
   for (const { key, value, unit, from } of shown) table.push([key, asWritten(value, unit), from])
@@ -36,7 +41,12 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
   const file = path === undefined ? undefined : readConfigFile(path)
   const isClients = file !== undefined && isClientFile(file)
   const [flag] = isClients ? givenFlags(flags) : []
-  if (flag !== undefined) throw new CliError(`${settingFlag(flag[0])} is a setting of brokers, and ${path} is the configuration of a client`, exitCode.usage)
+  if (flag !== undefined) {
+    throw new CliError(
+      `${settingFlag(flag[0])} is a setting of brokers, and ${path} is the configuration of a client`,
+      exitCode.usage
+    )
+  }
   const { warnings, ...loaded } = isClients
     ? { owner: 'client' as const, settings: clientSettings, ...loadClient({}, file, process.env) }
     : { owner: 'broker' as const, settings, ...loadBrokerConfig(flags, file) }

@@ -5,13 +5,21 @@ import { examples } from '../help.ts'
 
 export function addConfigCommands (program: Command): void {
   const config = program.command('config').description('check configuration files, and show what is set')
-  addBrokerFlags(config.command('check <file>').description('list all mistakes in a configuration file, of a broker or a client'))
-    .addHelpText('after', examples('config check broker.yaml', 'config check broker.yaml --raft-addr 10.0.0.5:7001') +
-      '\nVariables and flags count as for a broker that is started here.')
+  addBrokerFlags(
+    config.command('check <file>').description('list all mistakes in a configuration file, of a broker or a client')
+  )
+    .addHelpText(
+      'after',
+      examples('config check broker.yaml', 'config check broker.yaml --raft-addr 10.0.0.5:7001') +
+        '\nVariables and flags count as for a broker that is started here.'
+    )
     .action(async (file: string, flags: BrokerFlags) => (await import('./config-commands.ts')).checkConfig(file, flags))
   addBrokerFlags(config.command('show').description('show every setting, its value, and where that comes from'))
     .option('--json', 'JSON instead of a table')
-    .addHelpText('after', examples('config show', 'config show --config broker.yaml --log-flush os') +
-      '\nWith a client\'s file it shows the settings of a client.')
+    .addHelpText(
+      'after',
+      examples('config show', 'config show --config broker.yaml --log-flush os') +
+        "\nWith a client's file it shows the settings of a client."
+    )
     .action(async (flags: BrokerFlags) => (await import('./config-commands.ts')).showConfig(flags))
 }

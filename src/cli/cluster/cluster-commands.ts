@@ -30,7 +30,11 @@ export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Pr
   const status = await admin.status()
   const moving = await admin.moving()
   const placed = await admin.placed(moving)
-  console.log(flags.json === true ? JSON.stringify(statusAsJson(status, placed, moving), undefined, 2) : statusAsText(status, placed, moving, flags.internal))
+  console.log(
+    flags.json === true
+      ? JSON.stringify(statusAsJson(status, placed, moving), undefined, 2)
+      : statusAsText(status, placed, moving, flags.internal)
+  )
 }
 
 /** A broker joins by itself when it starts; this gives it its share of what is there already. */
@@ -41,7 +45,13 @@ export async function addBroker (session: Session, flags: ClusterFlags, name: st
   const label = nameOf(broker.nodeId, status.brokers)
   if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.refused)
   const moves = planAdd(await presentPlaces(admin), usable(status, broker.nodeId), broker.nodeId)
-  announce(moves, flags, moves.length === 0 ? `broker ${label} has its share already` : `broker ${label} gets a replica of ${plural(moves.length, 'partition')}`)
+  announce(
+    moves,
+    flags,
+    moves.length === 0
+      ? `broker ${label} has its share already`
+      : `broker ${label} gets a replica of ${plural(moves.length, 'partition')}`
+  )
   if (flags.dryRun === true) return
   if (broker.draining) await admin.drain(broker.nodeId, false)
   await carryOut(session, admin, moves, flags)
@@ -58,22 +68,52 @@ export async function drainBroker ({ cluster, config }: Session, flags: ClusterF
     say(flags, `broker ${label} takes partitions again`)
     return
   }
-  const moves = feasible(planDrain, await presentPlaces(admin), usable(status).filter(({ id }) => id !== nodeId), nodeId)
-  announce(moves, flags, `broker ${label} gives up its replicas of ${plural(moves.length, 'partition')}; if all went at once, so:`)
+  const moves = feasible(
+    planDrain,
+    await presentPlaces(admin),
+    usable(status).filter(({ id }) => id !== nodeId),
+    nodeId
+  )
+  announce(
+    moves,
+    flags,
+    `broker ${label} gives up its replicas of ${plural(moves.length, 'partition')}; if all went at once, so:`
+  )
   if (flags.dryRun === true) return
   const left = await admin.drain(nodeId, true)
   if (flags.wait !== true) {
-    say(flags, left === 0 ? `broker ${label} is empty` : `the controller moves them, a few at a time; see ${commandLine('cluster status', config.brokerAddrs)}`)
+    say(
+      flags,
+      left === 0
+        ? `broker ${label} is empty`
+        : `the controller moves them, a few at a time; see ${commandLine('cluster status', config.brokerAddrs)}`
+    )
     return
   }
-  await waitUntilNone(async () => await admin.drain(nodeId, true), { ...flags, timeoutMs: cluster.timeoutMs, brokers: config.brokerAddrs })
-  say(flags, `broker ${label} is empty: it can be stopped, and taken off with: ${commandLine(`cluster remove ${wordFor(nodeId, status)}`, config.brokerAddrs)}`)
+  await waitUntilNone(async () => await admin.drain(nodeId, true), {
+    ...flags,
+    timeoutMs: cluster.timeoutMs,
+    brokers: config.brokerAddrs
+  })
+  say(
+    flags,
+    `broker ${label} is empty: it can be stopped, and taken off with: ${
+      commandLine(`cluster remove ${wordFor(nodeId, status)}`, config.brokerAddrs)
+    }`
+  )
 }
 
-export async function movePartition (session: Session, flags: ClusterFlags, topic: string, partitionText: string): Promise<void> {
+export async function movePartition (
+  session: Session,
+  flags: ClusterFlags,
+  topic: string,
+  partitionText: string
+): Promise<void> {
   const admin = new ClusterAdmin(session.cluster)
   const partition = parsePartition(partitionText)
-  if ((flags.to === undefined) === (flags.cancel !== true)) throw new CliError('say either --to BROKER,… or --cancel', exitCode.usage)
+  if ((flags.to === undefined) === (flags.cancel !== true)) {
+    throw new CliError('say either --to BROKER,… or --cancel', exitCode.usage)
+  }
   if (flags.cancel === true) {
     await admin.reassign([{ topic, partition, replicas: null }])
     say(flags, `${topic}/${partition} goes back to where it was`)
@@ -83,12 +123,21 @@ export async function movePartition (session: Session, flags: ClusterFlags, topi
   const replicas = parseBrokers(flags.to!, status, flags)
   const { replicas: from } = findPlace(await presentPlaces(admin), topic, partition)
   const moves = from.join() === replicas.join() ? [] : [{ topic, partition, from, replicas }]
-  announce(moves, flags, moves.length === 0 ? `${topic}/${partition} is on ${replicas.join(' ')} already` : `${topic}/${partition} moves`)
+  announce(
+    moves,
+    flags,
+    moves.length === 0 ? `${topic}/${partition} is on ${replicas.join(' ')} already` : `${topic}/${partition} moves`
+  )
   if (flags.dryRun !== true) await carryOut(session, admin, moves, flags, true)
 }
 
 /** Makes a replica the preferred leader, so that the balancing of leaders lets it lead on, and has it elected. */
-export async function transferLeader ({ cluster, config }: Session, flags: ClusterFlags, topic: string, partitionText: string): Promise<void> {
+export async function transferLeader (
+  { cluster, config }: Session,
+  flags: ClusterFlags,
+  topic: string,
+  partitionText: string
+): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const partition = parsePartition(partitionText)
   if (flags.to === undefined) throw new CliError('say which broker is to lead: --to BROKER', exitCode.usage)
@@ -97,16 +146,31 @@ export async function transferLeader ({ cluster, config }: Session, flags: Clust
   const label = nameOf(nodeId, status.brokers)
   const { replicas, leader } = findPlace(await presentPlaces(admin), topic, partition)
   if (!replicas.includes(nodeId)) {
-    throw new CliError(`broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${commandLine(`cluster move ${topic} ${partition} --to …`, config.brokerAddrs)}`, exitCode.refused)
+    throw new CliError(
+      `broker ${label} has no replica of ${topic}/${partition}, which is on ${replicas.join(' ')}; give it one first: ${
+        commandLine(`cluster move ${topic} ${partition} --to …`, config.brokerAddrs)
+      }`,
+      exitCode.refused
+    )
   }
-  if (replicas[0] !== nodeId) await admin.reassign([{ topic, partition, replicas: [nodeId, ...replicas.filter(id => id !== nodeId)] }])
+  if (replicas[0] !== nodeId) {
+    await admin.reassign([{ topic, partition, replicas: [nodeId, ...replicas.filter(id => id !== nodeId)] }])
+  }
   try {
     await admin.electPreferred({ topic, partition })
   } catch (error) {
     if (!(error instanceof BrokerError) || error.code !== 'PREFERRED_LEADER_NOT_AVAILABLE') throw error
-    throw new CliError(`broker ${label} cannot lead ${topic}/${partition} now: it is down, or not in sync; it will lead when it is`, exitCode.refused)
+    throw new CliError(
+      `broker ${label} cannot lead ${topic}/${partition} now: it is down, or not in sync; it will lead when it is`,
+      exitCode.refused
+    )
   }
-  say(flags, leader === nodeId ? `broker ${label} leads ${topic}/${partition} already` : `broker ${label} leads ${topic}/${partition}`)
+  say(
+    flags,
+    leader === nodeId
+      ? `broker ${label} leads ${topic}/${partition} already`
+      : `broker ${label} leads ${topic}/${partition}`
+  )
 }
 
 export async function removeBroker ({ cluster }: Session, flags: ClusterFlags, name: string): Promise<void> {
@@ -125,9 +189,11 @@ export async function upgradeCluster ({ cluster }: Session, flags: ClusterFlags)
   const level = Math.max(featureLevel, featureRange.max)
   if (level > featureLevel) await admin.raiseLevel(level, flags.dryRun === true)
   const isPossible = flags.dryRun === true && level > featureLevel
-  if (flags.json === true) console.log(JSON.stringify({ featureLevel: isPossible ? featureLevel : level, possibleLevel: level }))
-  else if (isPossible) console.log(`the cluster works at feature level ${featureLevel}, and all brokers can work at ${level}`)
-  else console.log(`the cluster works at feature level ${level}`)
+  if (flags.json === true) {
+    console.log(JSON.stringify({ featureLevel: isPossible ? featureLevel : level, possibleLevel: level }))
+  } else if (isPossible) {
+    console.log(`the cluster works at feature level ${featureLevel}, and all brokers can work at ${level}`)
+  } else console.log(`the cluster works at feature level ${level}`)
 }
 
 async function presentPlaces (admin: ClusterAdmin): Promise<Placed[]> {
@@ -136,7 +202,8 @@ async function presentPlaces (admin: ClusterAdmin): Promise<Placed[]> {
 
 /** Brokers that may be given replicas, and `added`, whatever it is about to do. */
 function usable ({ brokers }: ClusterStatus, added?: number): PlanBroker[] {
-  return brokers.filter(({ nodeId, fenced, draining, leaving }) => nodeId === added || !(fenced || draining || leaving)).map(({ nodeId, rack }) => ({ id: nodeId, rack }))
+  return brokers.filter(({ nodeId, fenced, draining, leaving }) => nodeId === added || !(fenced || draining || leaving))
+    .map(({ nodeId, rack }) => ({ id: nodeId, rack }))
 }
 
 function feasible<Input extends unknown[]> (plan: (...input: Input) => Move[], ...input: Input): Move[] {
@@ -154,46 +221,91 @@ function announce (moves: readonly Move[], flags: ClusterFlags, headline: string
   if (moves.length > 0) console.log(planAsText(moves))
 }
 
-async function carryOut ({ cluster, config }: Session, admin: ClusterAdmin, moves: readonly Move[], flags: ClusterFlags, resizes = false): Promise<void> {
+async function carryOut (
+  { cluster, config }: Session,
+  admin: ClusterAdmin,
+  moves: readonly Move[],
+  flags: ClusterFlags,
+  resizes = false
+): Promise<void> {
   if (moves.length === 0) return
   await admin.reassign(moves, resizes)
-  if (flags.wait !== true) return say(flags, `they are on their way; see ${commandLine('cluster status', config.brokerAddrs)}`)
+  if (flags.wait !== true) {
+    return say(flags, `they are on their way; see ${commandLine('cluster status', config.brokerAddrs)}`)
+  }
   const wanted = new Set(moves.map(labelOf))
-  await waitUntilNone(async () => (await admin.moving()).filter(moving => wanted.has(labelOf(moving))).length, { ...flags, timeoutMs: cluster.timeoutMs, brokers: config.brokerAddrs }, moves.length)
+  await waitUntilNone(async () => (await admin.moving()).filter(moving => wanted.has(labelOf(moving))).length, {
+    ...flags,
+    timeoutMs: cluster.timeoutMs,
+    brokers: config.brokerAddrs
+  }, moves.length)
   say(flags, `moved ${plural(moves.length, 'partition')}`)
 }
 
 /** Finds a broker by its number or its `node_id`. @throws CliError  there is none, or one has it as number and another as name */
-function findBroker ({ brokers }: ClusterStatus, text: string, { id = false, name: byName = false }: ClusterFlags): BrokerStatus {
+function findBroker (
+  { brokers }: ClusterStatus,
+  text: string,
+  { id = false, name: byName = false }: ClusterFlags
+): BrokerStatus {
   if (id && byName) throw new CliError('--id and --name exclude each other', exitCode.usage)
   const found = brokers.filter(({ nodeId, name }) => (!byName && String(nodeId) === text) || (!id && name === text))
   const listed = (some: readonly BrokerStatus[]): string => some.map(({ nodeId }) => nameOf(nodeId, brokers)).join(', ')
-  if (found.length > 1) throw new CliError(`${JSON.stringify(text)} may be either of two brokers, ${listed(found)}; add --id if it is the number, --name if it is the name`, exitCode.usage)
+  if (found.length > 1) {
+    throw new CliError(
+      `${JSON.stringify(text)} may be either of two brokers, ${
+        listed(found)
+      }; add --id if it is the number, --name if it is the name`,
+      exitCode.usage
+    )
+  }
   if (found.length === 1) return found[0]!
   const kind = id ? 'with the number ' : byName ? 'with the name ' : ''
-  throw new CliError(`there is no broker ${kind}${text} in the cluster, only ${listed(brokers)}${id ? '' : suggestion(text, brokers.map(({ name }) => name))}; a broker joins when it starts with the discovery settings of the others`, exitCode.notFound)
+  throw new CliError(
+    `there is no broker ${kind}${text} in the cluster, only ${listed(brokers)}${
+      id ? '' : suggestion(text, brokers.map(({ name }) => name))
+    }; a broker joins when it starts with the discovery settings of the others`,
+    exitCode.notFound
+  )
 }
 
 /** How to name a broker in a command so that it cannot be taken for another. */
 function wordFor (nodeId: number, { brokers }: ClusterStatus): string {
-  return brokers.some(other => other.nodeId !== nodeId && other.name === String(nodeId)) ? `--id ${nodeId}` : String(nodeId)
+  return brokers.some(other => other.nodeId !== nodeId && other.name === String(nodeId))
+    ? `--id ${nodeId}`
+    : String(nodeId)
 }
 
 function parseBrokers (text: string, status: ClusterStatus, flags: ClusterFlags): number[] {
-  const ids = text.split(',').map(part => part.trim()).filter(part => part !== '').map(part => findBroker(status, part, flags).nodeId)
-  if (ids.length === 0 || new Set(ids).size < ids.length) throw new CliError(`--to: ${JSON.stringify(text)} is not allowed; allowed: different brokers with commas between them, the preferred leader first`, exitCode.usage)
+  const ids = text.split(',').map(part => part.trim()).filter(part => part !== '').map(part =>
+    findBroker(status, part, flags).nodeId
+  )
+  if (ids.length === 0 || new Set(ids).size < ids.length) {
+    throw new CliError(
+      `--to: ${
+        JSON.stringify(text)
+      } is not allowed; allowed: different brokers with commas between them, the preferred leader first`,
+      exitCode.usage
+    )
+  }
   return ids
 }
 
 function parsePartition (text: string): number {
-  if (!/^\d{1,9}$/.test(text)) throw new CliError(`partition: ${JSON.stringify(text)} is not allowed; allowed: a number from 0`, exitCode.usage)
+  if (!/^\d{1,9}$/.test(text)) {
+    throw new CliError(`partition: ${JSON.stringify(text)} is not allowed; allowed: a number from 0`, exitCode.usage)
+  }
   return Number(text)
 }
 
 function findPlace (places: readonly Placed[], topic: string, partition: number): Placed {
   const ofTopic = places.filter(place => place.topic === topic)
-  if (ofTopic.length === 0) throw new CliError(`there is no topic ${topic}; see ${commandLine('list-topics')}`, exitCode.notFound)
+  if (ofTopic.length === 0) {
+    throw new CliError(`there is no topic ${topic}; see ${commandLine('list-topics')}`, exitCode.notFound)
+  }
   const place = ofTopic.find(place => place.partition === partition)
-  if (place === undefined) throw new CliError(`topic ${topic} has partitions 0 to ${ofTopic.length - 1}, not ${partition}`, exitCode.notFound)
+  if (place === undefined) {
+    throw new CliError(`topic ${topic} has partitions 0 to ${ofTopic.length - 1}, not ${partition}`, exitCode.notFound)
+  }
   return place
 }

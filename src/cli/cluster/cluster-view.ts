@@ -8,7 +8,10 @@ import { plural, Table } from '../terminal/table.ts'
 /** Partitions that are listed one by one; the number of the others is told. */
 const rowsMax = 50
 
-interface Partitions { readonly placed: readonly Placed[], readonly moving: readonly Moving[] }
+interface Partitions {
+  readonly placed: readonly Placed[]
+  readonly moving: readonly Moving[]
+}
 
 /** Partitions that have replicas which are not in sync. */
 export function underReplicated (placed: readonly Placed[]): Placed[] {
@@ -20,7 +23,10 @@ export function statusAsJson (status: ClusterStatus, placed: readonly Placed[], 
   return {
     ...rest,
     controller: controllerId,
-    quorum: { voters: voters.map(member => withLag(member, status)), observers: observers.map(member => withLag(member, status)) },
+    quorum: {
+      voters: voters.map(member => withLag(member, status)),
+      observers: observers.map(member => withLag(member, status))
+    },
     brokers: brokers.map(broker => ({ ...broker, state: stateOf(broker) })),
     underReplicatedPartitions: underReplicated(placed),
     moving
@@ -28,11 +34,17 @@ export function statusAsJson (status: ClusterStatus, placed: readonly Placed[], 
 }
 
 /** @param listsInternal  whether partitions of internal topics are listed one by one, or only counted */
-export function statusAsText (status: ClusterStatus, allPlaced: readonly Placed[], allMoving: readonly Moving[], listsInternal = false): string {
+export function statusAsText (
+  status: ClusterStatus,
+  allPlaced: readonly Placed[],
+  allMoving: readonly Moving[],
+  listsInternal = false
+): string {
   const { clusterId, controllerId, term, highWatermark, featureLevel, brokers, voters, observers } = status
   const internalTopics = new Set(allPlaced.filter(({ internal }) => internal).map(({ topic }) => topic))
   const select = (internal: boolean): Partitions => ({
-    placed: allPlaced.filter(({ topic }) => internalTopics.has(topic) === internal), moving: allMoving.filter(({ topic }) => internalTopics.has(topic) === internal)
+    placed: allPlaced.filter(({ topic }) => internalTopics.has(topic) === internal),
+    moving: allMoving.filter(({ topic }) => internalTopics.has(topic) === internal)
   })
   const { placed, moving } = listsInternal ? { placed: allPlaced, moving: allMoving } : select(false)
   const behind = underReplicated(placed)
@@ -40,7 +52,9 @@ export function statusAsText (status: ClusterStatus, allPlaced: readonly Placed[
     `cluster ${clusterId}  ${plural(brokers.length, 'broker')}  feature level ${featureLevel}`,
     printable(`controller ${nameOf(controllerId, brokers)}  term ${term}  high watermark ${highWatermark}`),
     countsAsText('', select(false)),
-    ...internalTopics.size === 0 ? [] : [countsAsText(' of internal topics', select(true)) + (listsInternal ? '' : ' (--internal lists them)')],
+    ...internalTopics.size === 0
+      ? []
+      : [countsAsText(' of internal topics', select(true)) + (listsInternal ? '' : ' (--internal lists them)')],
     brokerTable(brokers),
     'members of the metadata group'
   ]
@@ -48,20 +62,36 @@ export function statusAsText (status: ClusterStatus, allPlaced: readonly Placed[
   for (const [part, list] of [['voter', voters], ['learner', observers]] as const) {
     for (const member of list) {
       const { nodeId, memberId, endOffset, silentMs } = member
-      members.push([nameOf(nodeId, brokers), memberId, nodeId === controllerId ? 'leader' : part, endOffset < 0 ? '' : endOffset, withLag(member, status).lag ?? '', nodeId === controllerId ? '' : heard(silentMs)])
+      members.push([
+        nameOf(nodeId, brokers),
+        memberId,
+        nodeId === controllerId ? 'leader' : part,
+        endOffset < 0 ? '' : endOffset,
+        withLag(member, status).lag ?? '',
+        nodeId === controllerId ? '' : heard(silentMs)
+      ])
     }
   }
   lines.push(members.toString())
   if (behind.length > 0) {
     const table = new Table(['topic', 'partition', 'leader', 'replicas', 'in sync', 'behind'])
     for (const { topic, partition, leader, replicas, inSync } of behind.slice(0, rowsMax)) {
-      table.push([topic, partition, leader < 0 ? 'none' : leader, replicas.join(' '), inSync.join(' '), replicas.filter(id => !inSync.includes(id)).join(' ')])
+      table.push([
+        topic,
+        partition,
+        leader < 0 ? 'none' : leader,
+        replicas.join(' '),
+        inSync.join(' '),
+        replicas.filter(id => !inSync.includes(id)).join(' ')
+      ])
     }
     lines.push('under-replicated partitions', table.toString(), ...more(behind.length))
   }
   if (moving.length > 0) {
     const table = new Table(['topic', 'partition', 'will be on', 'come', 'go'])
-    for (const { topic, partition, target, adding, removing } of moving.slice(0, rowsMax)) table.push([topic, partition, target.join(' '), adding.join(' '), removing.join(' ')])
+    for (const { topic, partition, target, adding, removing } of moving.slice(0, rowsMax)) {
+      table.push([topic, partition, target.join(' '), adding.join(' '), removing.join(' ')])
+    }
     lines.push('moving partitions', table.toString(), ...more(moving.length))
   }
   return lines.join('\n')
@@ -69,46 +99,81 @@ export function statusAsText (status: ClusterStatus, allPlaced: readonly Placed[
 
 function countsAsText (whose: string, { placed, moving }: Partitions): string {
   const leaderless = placed.filter(({ leader }) => leader < 0).length
-  return `${plural(placed.length, 'partition')}${whose}: ${leaderless} without a leader, ${underReplicated(placed).length} under-replicated, ${moving.length} moving`
+  return `${plural(placed.length, 'partition')}${whose}: ${leaderless} without a leader, ${
+    underReplicated(placed).length
+  } under-replicated, ${moving.length} moving`
 }
 
 function brokerTable (brokers: readonly BrokerStatus[]): string {
-  const table = new Table(['id', 'name', 'clients', 'brokers', 'rack', 'state', 'partitions', 'leads', 'behind', 'last heard'])
+  const table = new Table([
+    'id',
+    'name',
+    'clients',
+    'brokers',
+    'rack',
+    'state',
+    'partitions',
+    'leads',
+    'behind',
+    'last heard'
+  ])
   for (const broker of brokers) {
     const { nodeId, name, host, port, raftHost, raftPort, rack, replicas, leaders, behind, silentMs } = broker
-    table.push([nodeId, name, formatAddress({ host, port }), raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }), rack ?? '', stateOf(broker), replicas, leaders, behind, heard(silentMs)])
+    table.push([
+      nodeId,
+      name,
+      formatAddress({ host, port }),
+      raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }),
+      rack ?? '',
+      stateOf(broker),
+      replicas,
+      leaders,
+      behind,
+      heard(silentMs)
+    ])
   }
   return table.toString()
 }
 
 export function planAsText (moves: readonly Move[]): string {
   const table = new Table(['topic', 'partition', 'from', 'to'])
-  for (const { topic, partition, from, replicas } of moves.slice(0, rowsMax)) table.push([topic, partition, from.join(' '), replicas.join(' ')])
+  for (const { topic, partition, from, replicas } of moves.slice(0, rowsMax)) {
+    table.push([topic, partition, from.join(' '), replicas.join(' ')])
+  }
   return [table.toString(), ...more(moves.length)].join('\n')
 }
 
-export const planAsJson = (moves: readonly Move[]): object => moves.map(({ topic, partition, from, replicas }) => ({ topic, partition, from, to: replicas }))
+export const planAsJson = (moves: readonly Move[]): object =>
+  moves.map(({ topic, partition, from, replicas }) => ({ topic, partition, from, to: replicas }))
 
 export const nameOf = (id: number, brokers: readonly BrokerStatus[]): string => {
   const name = brokers.find(({ nodeId }) => nodeId === id)?.name
   return id < 0 ? 'none' : name === undefined ? String(id) : `${id} (${name})`
 }
 
-export const labelOf = ({ topic, partition }: Pick<Assignment, 'topic' | 'partition'>): string => `${topic}/${partition}`
+export const labelOf = ({ topic, partition }: Pick<Assignment, 'topic' | 'partition'>): string =>
+  `${topic}/${partition}`
 
 function stateOf ({ fenced, draining, leaving }: BrokerStatus): string {
   const states = [...fenced ? ['down'] : [], ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]
   return states.length === 0 ? 'up' : states.join(', ')
 }
 
-function withLag<Member extends { readonly endOffset: number }> (member: Member, { voters, observers }: ClusterStatus): Member & { readonly lag: number | null } {
+function withLag<Member extends { readonly endOffset: number }> (
+  member: Member,
+  { voters, observers }: ClusterStatus
+): Member & { readonly lag: number | null } {
   const end = Math.max(...[...voters, ...observers].map(({ endOffset }) => endOffset))
   return { ...member, lag: member.endOffset < 0 ? null : end - member.endOffset }
 }
 
 function heard (silentMs: number): string {
   if (silentMs < 0) return 'never'
-  return silentMs < 1000 ? 'now' : silentMs < 120_000 ? `${Math.round(silentMs / 1000)} s ago` : `${Math.round(silentMs / 60_000)} min ago`
+  return silentMs < 1000
+    ? 'now'
+    : silentMs < 120_000
+    ? `${Math.round(silentMs / 1000)} s ago`
+    : `${Math.round(silentMs / 60_000)} min ago`
 }
 
 const more = (count: number): string[] => count > rowsMax ? [`… and ${count - rowsMax} more (--json shows all)`] : []

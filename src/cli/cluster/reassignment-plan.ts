@@ -74,17 +74,26 @@ function bestGift (waiting: Iterable<Assignment>, loads: Loads, added: number): 
  * @param brokers  all that may hold replicas, without `drained`
  * @throws PlanError  a partition has as many replicas as there would be brokers
  */
-export function planDrain (assignments: readonly Assignment[], brokers: readonly PlanBroker[], drained: number): Move[] {
+export function planDrain (
+  assignments: readonly Assignment[],
+  brokers: readonly PlanBroker[],
+  drained: number
+): Move[] {
   const loads = new Loads(assignments, brokers)
   const places = assignments.filter(({ replicas }) => replicas.includes(drained)).map(assignment => {
     const others = assignment.replicas.filter(id => id !== drained)
     const allowed = brokers.map(({ id }) => id).filter(id => !others.includes(id))
     if (allowed.length === 0) {
-      throw new PlanError(`${assignment.topic}/${assignment.partition} has replicas on brokers ${assignment.replicas.join(', ')}, and no other broker is left to take one; add one first`)
+      throw new PlanError(
+        `${assignment.topic}/${assignment.partition} has replicas on brokers ${
+          assignment.replicas.join(', ')
+        }, and no other broker is left to take one; add one first`
+      )
     }
     return { assignment, others, allowed, to: allowed[0]!, leads: assignment.replicas[0] === drained }
   })
-  const choose = (place: typeof places[number]): number => place.allowed.reduce((best, id) => isHigher(rankOf(best, place, loads), rankOf(id, place, loads)) ? id : best)
+  const choose = (place: typeof places[number]): number =>
+    place.allowed.reduce((best, id) => isHigher(rankOf(best, place, loads), rankOf(id, place, loads)) ? id : best)
   // Who has the least choice chooses first.
   for (const place of places.toSorted((a, b) => a.allowed.length - b.allowed.length)) {
     place.to = choose(place)
@@ -96,8 +105,11 @@ export function planDrain (assignments: readonly Assignment[], brokers: readonly
     for (const place of places) {
       loads.add(place.to, -1, place.leads)
       const better = choose(place)
-      if (loads.conflicts(better, place.others) < loads.conflicts(place.to, place.others) ||
-        (loads.conflicts(better, place.others) === loads.conflicts(place.to, place.others) && loads.replicas(better) < loads.replicas(place.to))) {
+      if (
+        loads.conflicts(better, place.others) < loads.conflicts(place.to, place.others) ||
+        (loads.conflicts(better, place.others) === loads.conflicts(place.to, place.others) &&
+          loads.replicas(better) < loads.replicas(place.to))
+      ) {
         place.to = better
         changed = true
       }
@@ -108,7 +120,11 @@ export function planDrain (assignments: readonly Assignment[], brokers: readonly
 }
 
 /** The lower, the better a broker is to take a replica: first of all on a rack of its own. */
-function rankOf (id: number, { others, leads }: { readonly others: readonly number[], readonly leads: boolean }, loads: Loads): readonly number[] {
+function rankOf (
+  id: number,
+  { others, leads }: { readonly others: readonly number[], readonly leads: boolean },
+  loads: Loads
+): readonly number[] {
   return [loads.conflicts(id, others), loads.replicas(id), leads ? loads.leaders(id) : 0, id]
 }
 
@@ -142,11 +158,17 @@ class Loads {
   }
 
   /** Whether it is one of the brokers that the plan is about. */
-  knows (id: number): boolean { return this.#racks.has(id) }
+  knows (id: number): boolean {
+    return this.#racks.has(id)
+  }
 
-  replicas (id: number): number { return this.#replicas.get(id) ?? 0 }
+  replicas (id: number): number {
+    return this.#replicas.get(id) ?? 0
+  }
 
-  leaders (id: number): number { return this.#leaders.get(id) ?? 0 }
+  leaders (id: number): number {
+    return this.#leaders.get(id) ?? 0
+  }
 
   /** How many of `others` stand in the same rack. A broker that names none stands alone. */
   conflicts (id: number, others: readonly number[]): number {

@@ -9,7 +9,9 @@ type Shell = 'bash' | 'zsh' | 'fish'
 
 export function completionScript (program: Command, shell: Shell): string {
   const places = placesIn(program)
-  return scripts[shell](places, [...new Set(places.flatMap(({ flags }) => flags).filter(({ hasValue }) => hasValue).map(({ text }) => text))])
+  return scripts[shell](places, [
+    ...new Set(places.flatMap(({ flags }) => flags).filter(({ hasValue }) => hasValue).map(({ text }) => text))
+  ])
 }
 
 /** @param valued  all flags that have a value */
@@ -23,7 +25,9 @@ _ringmq () {
   for ((i = 1; i < COMP_CWORD; i++)); do
     case \${COMP_WORDS[i]} in
       ${valued.join('|')}) ((i++)); [[ \${COMP_WORDS[i]} == = ]] && ((i++)) ;;
-      *) case "$command \${COMP_WORDS[i]}" in ${steps(places).join('|')}) command="\${command:+$command }\${COMP_WORDS[i]}" ;; esac ;;
+      *) case "$command \${COMP_WORDS[i]}" in ${
+        steps(places).join('|')
+      }) command="\${command:+$command }\${COMP_WORDS[i]}" ;; esac ;;
     esac
   done
   COMPREPLY=()
@@ -35,7 +39,10 @@ _ringmq () {
     ${valued.filter(flag => flag !== '--topic').join('|')}) return ;;
   esac
   case $command in
-${places.map(({ command, words, flags }) => `    '${command}') words='${texts(words)}' flags='${texts(flags)}' ;;`).join('\n')}
+${
+  places.map(({ command, words, flags }) => `    '${command}') words='${texts(words)}' flags='${texts(flags)}' ;;`)
+    .join('\n')
+}
   esac
   [[ $current == -* || -z $words ]] && words=$flags
   COMPREPLY=($(compgen -W "$words" -- "$current"))
@@ -66,7 +73,11 @@ _ringmq () {
     ${valued.filter(flag => flag !== '--topic').join('|')}) _files; return ;;
   esac
   case $command in
-${places.map(({ command, words, flags }) => `    '${command}') found=(${described(words)}) flags=(${described(flags)}) ;;`).join('\n')}
+${
+  places.map(({ command, words, flags }) =>
+    `    '${command}') found=(${described(words)}) flags=(${described(flags)}) ;;`
+  ).join('\n')
+}
   esac
   [[ $PREFIX == -* || $#found == 0 ]] && found=($flags)
   _describe ringmq found || _files
@@ -92,13 +103,19 @@ function __ringmq_topics
   set -l words (commandline -opc)
   $words[1] ${askTopics} (string replace -rf -- '.*--broker[= ](\\S+).*' '--broker=$1' "$words") 2> /dev/null | ${topicNames}
 end
-${places.flatMap(({ command, words, flags }) => {
-    const start = `complete -c ringmq -n ${quoted(`__ringmq_at ${command}`.trimEnd(), '\\\'')}`
+${
+  places.flatMap(({ command, words, flags }) => {
+    const start = `complete -c ringmq -n ${quoted(`__ringmq_at ${command}`.trimEnd(), "\\'")}`
     return [
-      ...words.map(({ text, about }) => `${start} -f -a ${text} -d ${quoted(about, '\\\'')}`),
-      ...flags.map(({ text, about, hasValue }) => `${start} -l ${text.slice(2)} -d ${quoted(about, '\\\'')}${text === '--topic' ? ' -x -a \'(__ringmq_topics)\'' : hasValue ? ' -r' : ''}`)
+      ...words.map(({ text, about }) => `${start} -f -a ${text} -d ${quoted(about, "\\'")}`),
+      ...flags.map(({ text, about, hasValue }) =>
+        `${start} -l ${text.slice(2)} -d ${quoted(about, "\\'")}${
+          text === '--topic' ? " -x -a '(__ringmq_topics)'" : hasValue ? ' -r' : ''
+        }`
+      )
     ]
-  }).join('\n')}`
+  }).join('\n')
+}`
 }
 
 /** The first second is enough for a cluster that is there. */
@@ -106,10 +123,14 @@ const askTopics = 'list-topics --json --timeout 1s'
 const topicNames = 'sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
 
 const texts = (words: readonly Word[]): string => words.map(({ text }) => text).join(' ')
-const described = (words: readonly Word[]): string => words.map(({ text, about }) => quoted(`${text}:${about}`)).join(' ')
+const described = (words: readonly Word[]): string =>
+  words.map(({ text, about }) => quoted(`${text}:${about}`)).join(' ')
 
 /** Every command with the one that it belongs to, if any: `' topic'`, `'topic list'`. */
-const steps = (places: readonly Place[]): string[] => places.filter(({ command }) => command !== '').map(({ command }) => `'${command.includes(' ') ? command : ` ${command}`}'`)
+const steps = (places: readonly Place[]): string[] =>
+  places.filter(({ command }) => command !== '').map(({ command }) =>
+    `'${command.includes(' ') ? command : ` ${command}`}'`
+  )
 
 /** @param quote  how a quote is written within quotes */
-const quoted = (text: string, quote = '\'\\\'\''): string => `'${text.replaceAll('\'', quote)}'`
+const quoted = (text: string, quote = "'\\''"): string => `'${text.replaceAll("'", quote)}'`

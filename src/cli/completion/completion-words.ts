@@ -1,8 +1,13 @@
 /** What can be typed at each place of the command line, taken from the program's own commands. */
 import type { Command } from 'commander'
 
-export interface Word { readonly text: string, readonly about: string }
-export interface Flag extends Word { readonly hasValue: boolean }
+export interface Word {
+  readonly text: string
+  readonly about: string
+}
+export interface Flag extends Word {
+  readonly hasValue: boolean
+}
 
 export interface Place {
   /** The commands before it, such as `topic list`; empty at the beginning. */
@@ -13,8 +18,14 @@ export interface Place {
 }
 
 export function placesIn ({ options, commands, registeredArguments }: Command, command = ''): Place[] {
-  const values = registeredArguments.flatMap(({ argChoices = [], description }) => argChoices.map(text => ({ text, about: description })))
-  const flags = options.filter(({ hidden }) => !hidden).map(({ long, description, required }) => ({ text: long!, about: description, hasValue: required }))
+  const values = registeredArguments.flatMap(({ argChoices = [], description }) =>
+    argChoices.map(text => ({ text, about: description }))
+  )
+  const flags = options.filter(({ hidden }) => !hidden).map(({ long, description, required }) => ({
+    text: long!,
+    about: description,
+    hasValue: required
+  }))
   const place = {
     command,
     words: [...commands.map(inner => ({ text: inner.name(), about: inner.description() })), ...values],

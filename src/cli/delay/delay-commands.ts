@@ -27,7 +27,10 @@ export interface DelayFlags extends ClientFlags {
   readonly until?: string
 }
 
-interface Opened { readonly producer: DelayedProducer, readonly router: TopicRouter }
+interface Opened {
+  readonly producer: DelayedProducer
+  readonly router: TopicRouter
+}
 
 const usualCount = 100
 
@@ -43,8 +46,15 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   const { after, at, level, ownId: ownIds = [], message: value, key, json } = flags
   if (value === undefined) throw new CliError('no text given; use --message TEXT', exitCode.usage)
   if (ownIds.length > 1) throw new CliError('a message has one own id; use --own-id once', exitCode.usage)
-  if ([after, at, level].filter(given => given !== undefined).length !== 1) throw new CliError('say when to deliver it, with one of: --after DURATION, --at TIME, --level LEVEL', exitCode.usage)
-  const number = level === undefined ? undefined : delayLevels.findIndex((name, index) => level === name || level === String(index + 1)) + 1
+  if ([after, at, level].filter(given => given !== undefined).length !== 1) {
+    throw new CliError(
+      'say when to deliver it, with one of: --after DURATION, --at TIME, --level LEVEL',
+      exitCode.usage
+    )
+  }
+  const number = level === undefined
+    ? undefined
+    : delayLevels.findIndex((name, index) => level === name || level === String(index + 1)) + 1
   if (number === 0) refuse('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
   const atMs = at === undefined ? undefined : parseMoment('--at', at)
   const afterMs = after === undefined ? undefined : parseSpan('--after', after)
@@ -56,8 +66,8 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   const { id } = atMs !== undefined
     ? await producer.produceDelayedAt(message, atMs, options)
     : afterMs !== undefined
-      ? await producer.produceDelayedAfter(message, afterMs, options)
-      : await producer.produceDelayed(message, number as DelayLevel, options)
+    ? await producer.produceDelayedAfter(message, afterMs, options)
+    : await producer.produceDelayed(message, number as DelayLevel, options)
   // With a misspelt name nobody would notice until the message is due.
   if (isNew) printNote(`there was no topic ${topic}: the broker made it`)
   show([await producer.query(id)], json)
@@ -83,8 +93,12 @@ export async function cancelDelayed (session: Session, flags: DelayFlags, ids: r
 export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { at, after } = flags
-  if ((at === undefined) === (after === undefined)) throw new CliError('say when to deliver it, with either --after DURATION or --at TIME', exitCode.usage)
-  const atMs = at === undefined ? Math.round(systemClock.wallMs() + parseSpan('--after', after!)) : parseMoment('--at', at)
+  if ((at === undefined) === (after === undefined)) {
+    throw new CliError('say when to deliver it, with either --after DURATION or --at TIME', exitCode.usage)
+  }
+  const atMs = at === undefined
+    ? Math.round(systemClock.wallMs() + parseSpan('--after', after!))
+    : parseMoment('--at', at)
   const { producer } = await open(session)
   showChanged(await Promise.all(names.map(async name => await producer.reschedule(name, atMs))), 'waiting', flags.json)
 }
@@ -103,9 +117,16 @@ export async function listDelayed (session: Session, flags: DelayFlags): Promise
     found.push(message)
   }
   if (flags.json === true) printJson(found)
-  else if (found.length === 0 && !isMore) printLine(`no message of ${topic} waits${from === undefined && until === undefined ? '' : ' for that time'}`)
-  else console.log(messagesAsText(found, systemClock.wallMs()))
-  if (isMore) printNote(`there are more; see them with --count N, or all numbers with: ${commandLine(`delay stats --topic ${shellWord(topic)}`, session.config.brokerAddrs)}`)
+  else if (found.length === 0 && !isMore) {
+    printLine(`no message of ${topic} waits${from === undefined && until === undefined ? '' : ' for that time'}`)
+  } else console.log(messagesAsText(found, systemClock.wallMs()))
+  if (isMore) {
+    printNote(
+      `there are more; see them with --count N, or all numbers with: ${
+        commandLine(`delay stats --topic ${shellWord(topic)}`, session.config.brokerAddrs)
+      }`
+    )
+  }
 }
 
 export async function countDelayed (session: Session, { json }: DelayFlags): Promise<void> {
@@ -119,13 +140,24 @@ export async function countDelayed (session: Session, { json }: DelayFlags): Pro
     return
   }
   const totals: Array<{ readonly topic: string, readonly partitions: readonly PartitionTotals[] }> = []
-  for (const topic of (await session.cluster.topics(null)).filter(({ internal }) => !internal).sort((a, b) => a.name < b.name ? -1 : 1)) {
+  for (
+    const topic of (await session.cluster.topics(null)).filter(({ internal }) => !internal).sort((a, b) =>
+      a.name < b.name ? -1 : 1
+    )
+  ) {
     const partitions = await partitionTotals(router, { ...topic, bytesMax: 0 })
-    if (partitions.some(({ pending, delivered, cancelled, failed }) => pending + delivered + cancelled + failed > 0)) totals.push({ topic: topic.name, partitions })
+    if (partitions.some(({ pending, delivered, cancelled, failed }) => pending + delivered + cancelled + failed > 0)) {
+      totals.push({ topic: topic.name, partitions })
+    }
   }
   if (json === true) printJson(totals)
-  else if (totals.length === 0) printLine(`there are no delayed messages yet; send one with: ${commandLine('delay send --topic NAME --message TEXT --after 10s', session.config.brokerAddrs)}`)
-  else console.log(topicsAsText(totals, nowMs))
+  else if (totals.length === 0) {
+    printLine(
+      `there are no delayed messages yet; send one with: ${
+        commandLine('delay send --topic NAME --message TEXT --after 10s', session.config.brokerAddrs)
+      }`
+    )
+  } else console.log(topicsAsText(totals, nowMs))
 }
 
 export async function explainDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
@@ -135,15 +167,30 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
     const message = await producer.query(name)
     const life = await lifeOf(session.cluster, message, systemClock.wallMs())
     if (flags.json === true) printJson({ ...message, life })
-    else for (const line of [messageAsText(message, systemClock.wallMs()), ...life.map(line => `  ${line}`)]) printLine(line)
+    else {
+      for (const line of [messageAsText(message, systemClock.wallMs()), ...life.map(line => `  ${line}`)]) {
+        printLine(line)
+      }
+    }
   }
 }
 
 /** The messages that a command is about. */
 function namesOf (session: Session, { ownId = [] }: DelayFlags, ids: readonly string[]): MessageName[] {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
-  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is no id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: --topic NAME --own-id ${shellWord(wrong)}`, exitCode.usage)
-  if (ids.length + ownId.length === 0) throw new CliError('no message named; use its id, or --topic NAME --own-id ID', exitCode.usage)
+  if (wrong !== undefined) {
+    throw new CliError(
+      `${
+        JSON.stringify(wrong)
+      } is no id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: --topic NAME --own-id ${
+        shellWord(wrong)
+      }`,
+      exitCode.usage
+    )
+  }
+  if (ids.length + ownId.length === 0) {
+    throw new CliError('no message named; use its id, or --topic NAME --own-id ID', exitCode.usage)
+  }
   return [...ids, ...ownId.map(ownId => ({ topic: requireTopic(session.config), ownId }))]
 }
 
@@ -153,10 +200,21 @@ function show (messages: readonly DelayedMessage[], json: boolean | undefined): 
 }
 
 /** @throws CliError  for those that could not be changed any more */
-function showChanged (messages: readonly DelayedMessage[], wanted: 'waiting' | 'cancelled', json: boolean | undefined): void {
+function showChanged (
+  messages: readonly DelayedMessage[],
+  wanted: 'waiting' | 'cancelled',
+  json: boolean | undefined
+): void {
   const done = messages.filter(({ state }) => state === wanted)
   if (json === true) show(messages, json)
   else show(done, json)
   const left = messages.filter(({ state }) => state !== wanted)
-  if (left.length > 0) throw new CliError(`${plural(left.length, 'message')} cannot be ${wanted === 'waiting' ? 'rescheduled' : wanted}: ${left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')}`, exitCode.refused)
+  if (left.length > 0) {
+    throw new CliError(
+      `${plural(left.length, 'message')} cannot be ${wanted === 'waiting' ? 'rescheduled' : wanted}: ${
+        left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')
+      }`,
+      exitCode.refused
+    )
+  }
 }

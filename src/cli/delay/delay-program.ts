@@ -8,34 +8,75 @@ type Commands = typeof import('./delay-commands.ts')
 type Run = (commands: Commands, session: Session, flags: DelayFlags, ids: readonly string[]) => Promise<void>
 
 export function addDelayCommands (program: Command): void {
-  const delay = program.command('delay').description('send messages that are delivered later; find, move and cancel them')
+  const delay = program.command('delay').description(
+    'send messages that are delivered later; find, move and cancel them'
+  )
   const add = (name: string, about: string, lines: readonly string[], run: Run): Command =>
-    addClientCommand<DelayFlags>(delay, name, about, lines, async (session, flags, ids) => await run(await import('./delay-commands.ts'), session, flags, ids))
-  const addNamed = (name: string, about: string, lines: readonly string[], run: Run): Command => add(name, about, lines, run)
-    .option('--topic <name>', 'topic, for --own-id')
-    .option('--own-id <id>', 'an own id, in place of the message\'s id; repeat it for more', collect)
-  const when = (command: Command): Command => command
-    .option('--after <duration>', 'deliver after 90s, 30m or P1D')
-    .option('--at <time>', 'deliver at a time such as 2026-12-31T18:00:00Z; UTC without a time zone')
+    addClientCommand<DelayFlags>(
+      delay,
+      name,
+      about,
+      lines,
+      async (session, flags, ids) => await run(await import('./delay-commands.ts'), session, flags, ids)
+    )
+  const addNamed = (name: string, about: string, lines: readonly string[], run: Run): Command =>
+    add(name, about, lines, run)
+      .option('--topic <name>', 'topic, for --own-id')
+      .option('--own-id <id>', "an own id, in place of the message's id; repeat it for more", collect)
+  const when = (command: Command): Command =>
+    command
+      .option('--after <duration>', 'deliver after 90s, 30m or P1D')
+      .option('--at <time>', 'deliver at a time such as 2026-12-31T18:00:00Z; UTC without a time zone')
 
-  when(add('send', 'send a message that is delivered later; prints its id', ['send --topic orders --message \'check payment\' --after 30m', 'send --topic orders --message hello --at 2026-12-31T18:00:00Z --own-id order-17'],
-    (commands, session, flags) => commands.sendDelayed(session, flags)))
+  when(
+    add('send', 'send a message that is delivered later; prints its id', [
+      "send --topic orders --message 'check payment' --after 30m",
+      'send --topic orders --message hello --at 2026-12-31T18:00:00Z --own-id order-17'
+    ], (commands, session, flags) => commands.sendDelayed(session, flags))
+  )
     .option('--topic <name>', 'topic')
     .option('--message <text>', 'text of the message')
     .option('--key <text>', 'key of the message')
     .option('--header <name=value>', 'a header; repeat it for more', collect)
     .option('--own-id <id>', 'an id of your own: another message with it is refused while this one waits', collect)
     .option('--level <level>', 'deliver after a usual delay: 1 to 18, or 1s 5s 10s 30s 1m … 10m 20m 30m 1h 2h')
-  addNamed('query [ids...]', 'tell what became of messages', ['query --topic orders --own-id order-17 --json'], (commands, session, flags, ids) => commands.queryDelayed(session, flags, ids))
-  addNamed('cancel [ids...]', 'cancel messages that wait', ['cancel --topic orders --own-id order-17'], (commands, session, flags, ids) => commands.cancelDelayed(session, flags, ids))
-  when(addNamed('reschedule [ids...]', 'give messages that wait another time', ['reschedule --topic orders --own-id order-17 --after 2h'], (commands, session, flags, ids) => commands.rescheduleDelayed(session, flags, ids)))
-  add('list', 'list the messages of a topic that wait, the next one first', ['list --topic orders', 'list --topic orders --from 2026-12-31 --until 2027-01-01 --count 1000'], (commands, session, flags) => commands.listDelayed(session, flags))
+  addNamed(
+    'query [ids...]',
+    'tell what became of messages',
+    ['query --topic orders --own-id order-17 --json'],
+    (commands, session, flags, ids) => commands.queryDelayed(session, flags, ids)
+  )
+  addNamed(
+    'cancel [ids...]',
+    'cancel messages that wait',
+    ['cancel --topic orders --own-id order-17'],
+    (commands, session, flags, ids) => commands.cancelDelayed(session, flags, ids)
+  )
+  when(
+    addNamed('reschedule [ids...]', 'give messages that wait another time', [
+      'reschedule --topic orders --own-id order-17 --after 2h'
+    ], (commands, session, flags, ids) => commands.rescheduleDelayed(session, flags, ids))
+  )
+  add('list', 'list the messages of a topic that wait, the next one first', [
+    'list --topic orders',
+    'list --topic orders --from 2026-12-31 --until 2027-01-01 --count 1000'
+  ], (commands, session, flags) => commands.listDelayed(session, flags))
     .option('--topic <name>', 'topic')
     .option('--from <time>', 'only those that are due then or later')
     .option('--until <time>', 'only those that are due before that')
     .option('--count <n>', 'at most so many (default: 100)')
-  add('stats', 'count the messages that wait, and those that were delivered', ['stats', 'stats --topic orders'], (commands, session, flags) => commands.countDelayed(session, flags))
+  add(
+    'stats',
+    'count the messages that wait, and those that were delivered',
+    ['stats', 'stats --topic orders'],
+    (commands, session, flags) => commands.countDelayed(session, flags)
+  )
     .option('--topic <name>', 'only this topic, with its partitions')
     .addHelpText('after', '\nDelivered, cancelled and failed are counted since the leader of a partition was elected.')
-  addNamed('why [ids...]', 'tell all that is known of a message\'s life', ['why --topic orders --own-id order-17'], (commands, session, flags, ids) => commands.explainDelayed(session, flags, ids))
+  addNamed(
+    'why [ids...]',
+    "tell all that is known of a message's life",
+    ['why --topic orders --own-id order-17'],
+    (commands, session, flags, ids) => commands.explainDelayed(session, flags, ids)
+  )
 }

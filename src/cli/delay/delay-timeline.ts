@@ -16,7 +16,11 @@ export async function lifeOf (cluster: Cluster, message: DelayedMessage, nowMs: 
   const { id, topic: name, state, due, deliveredOffset } = message
   if (id === null) return ['an own id finds its message only while that waits: the id that the producer got tells more']
   const { topicPrefix, partition, offset } = parseMessageId(id)!
-  if (name === null) return [`there is no topic whose id begins with ${topicPrefix}: it was deleted, with all its messages; a topic that is made anew has another id`]
+  if (name === null) {
+    return [
+      `there is no topic whose id begins with ${topicPrefix}: it was deleted, with all its messages; a topic that is made anew has another id`
+    ]
+  }
   const topic = (await cluster.topics([name]))[0]!
   const info = topic.partitions[partition]
   if (info === undefined) return [`topic ${name} has partitions 0 to ${topic.partitions.length - 1}, not ${partition}`]
@@ -24,10 +28,19 @@ export async function lifeOf (cluster: Cluster, message: DelayedMessage, nowMs: 
   const { start, end } = (await cluster.offsets(topic, [partition])).get(partition)!
   if (state === 'waiting') {
     const lateMs = nowMs - due!.getTime()
-    if (lateMs > lateMsMin) lines.push(`it is ${spanAsText(lateMs)} late: the leader may have been elected just now, its clock may be behind, or its disk may be full; its log says more`)
+    if (lateMs > lateMsMin) {
+      lines.push(
+        `it is ${
+          spanAsText(lateMs)
+        } late: the leader may have been elected just now, its clock may be behind, or its disk may be full; its log says more`
+      )
+    }
   } else if (state === 'delivered' && deliveredOffset !== null) {
-    if (deliveredOffset < start) lines.push(`consumers find it no more: the partition begins at offset ${start} now, as retention or somebody deleted what was before`)
-    else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
+    if (deliveredOffset < start) {
+      lines.push(
+        `consumers find it no more: the partition begins at offset ${start} now, as retention or somebody deleted what was before`
+      )
+    } else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
   } else if (state === 'unknown') {
     if (offset >= end) lines.push(`no message has had this id yet: the partition ends at offset ${end}`)
     else lines.push(...await strangerAt(cluster, topic, partition, offset, start))
@@ -41,19 +54,42 @@ async function deliveryOf (cluster: Cluster, topic: TopicInfo, partition: number
   const header = delivered.headers.find(({ key }) => key === createdHeader)?.value
   const createdMs = header == null ? NaN : Number(Buffer.from(header).toString())
   const at = new Date(delivered.timestamp).toISOString()
-  return Number.isNaN(createdMs) ? [`delivered at ${at}`] : [`created at ${new Date(createdMs).toISOString()}`, `delivered at ${at}, ${spanAsText(delivered.timestamp - createdMs)} later`]
+  return Number.isNaN(createdMs)
+    ? [`delivered at ${at}`]
+    : [
+      `created at ${new Date(createdMs).toISOString()}`,
+      `delivered at ${at}, ${spanAsText(delivered.timestamp - createdMs)} later`
+    ]
 }
 
-async function strangerAt (cluster: Cluster, topic: TopicInfo, partition: number, offset: number, start: number): Promise<string[]> {
+async function strangerAt (
+  cluster: Cluster,
+  topic: TopicInfo,
+  partition: number,
+  offset: number,
+  start: number
+): Promise<string[]> {
   const found = offset < start ? undefined : await messageAt(cluster, topic, partition, offset)
-  return [found === undefined
-    ? 'no delayed message had this id, or it ended so long ago that nothing is left of it'
-    : 'at this offset there is a message that was not delayed: consumers got it at once']
+  return [
+    found === undefined
+      ? 'no delayed message had this id, or it ended so long ago that nothing is left of it'
+      : 'at this offset there is a message that was not delayed: consumers got it at once'
+  ]
 }
 
 /** Returns undefined if there is none at exactly that offset. */
-async function messageAt (cluster: Cluster, topic: TopicInfo, partition: number, offset: number): Promise<ReceivedMessage | undefined> {
-  for await (const batches of readBatches(cluster, topic.name, [{ partition, offset, end: offset + 1 }], AbortSignal.timeout(cluster.timeoutMs))) {
+async function messageAt (
+  cluster: Cluster,
+  topic: TopicInfo,
+  partition: number,
+  offset: number
+): Promise<ReceivedMessage | undefined> {
+  for await (const batches of readBatches(
+    cluster,
+    topic.name,
+    [{ partition, offset, end: offset + 1 }],
+    AbortSignal.timeout(cluster.timeoutMs)
+  )) {
     const [message] = messagesIn(batches)
     if (message !== undefined) return message
   }

@@ -8,27 +8,47 @@ import { spanAsText } from '../terminal/times.ts'
 const unknown = '-'
 
 /** One line that says what became of a message. */
-export function messageAsText ({ id, ownId, topic, partition, state, due, deliveredOffset }: DelayedMessage, nowMs: number): string {
+export function messageAsText (
+  { id, ownId, topic, partition, state, due, deliveredOffset }: DelayedMessage,
+  nowMs: number
+): string {
   const name = `${id ?? ownId}${id === null || ownId === null ? '' : ` (${ownId})`}`
   switch (state) {
-    case 'waiting': return `${name} is due at ${due!.toISOString()} (${distanceAsText(due!.getTime(), nowMs)})`
-    case 'delivered': return `${name} was delivered${deliveredOffset === null ? '' : `: ${topic}, partition ${partition}, offset ${deliveredOffset}`}`
-    case 'cancelled': return `${name} was cancelled`
-    case 'ended': return `${name} was delivered or cancelled, so long ago that the broker has forgotten which`
-    case 'unknown': return id === null ? `no message of ${topic} with the own id ${ownId} waits` : `${name} is not known`
-    case 'prepared': return `${name} is a half message whose transaction is open`
-    case 'inDoubt': return `${name} is a half message that nobody committed or rolled back`
-    case 'rolledBack': return `${name} was rolled back`
+    case 'waiting':
+      return `${name} is due at ${due!.toISOString()} (${distanceAsText(due!.getTime(), nowMs)})`
+    case 'delivered':
+      return `${name} was delivered${
+        deliveredOffset === null ? '' : `: ${topic}, partition ${partition}, offset ${deliveredOffset}`
+      }`
+    case 'cancelled':
+      return `${name} was cancelled`
+    case 'ended':
+      return `${name} was delivered or cancelled, so long ago that the broker has forgotten which`
+    case 'unknown':
+      return id === null ? `no message of ${topic} with the own id ${ownId} waits` : `${name} is not known`
+    case 'prepared':
+      return `${name} is a half message whose transaction is open`
+    case 'inDoubt':
+      return `${name} is a half message that nobody committed or rolled back`
+    case 'rolledBack':
+      return `${name} was rolled back`
   }
 }
 
-const distanceAsText = (dueMs: number, nowMs: number): string => dueMs >= nowMs ? `in ${spanAsText(dueMs - nowMs)}` : `${spanAsText(nowMs - dueMs)} late`
+const distanceAsText = (dueMs: number, nowMs: number): string =>
+  dueMs >= nowMs ? `in ${spanAsText(dueMs - nowMs)}` : `${spanAsText(nowMs - dueMs)} late`
 
 export function messagesAsText (messages: readonly DelayedMessage[], nowMs: number): string {
   const named = messages.some(({ ownId }) => ownId !== null)
   const table = new Table(['id', ...named ? ['own id'] : [], 'due', '', 'size'])
   for (const { id, ownId, due, bytes } of messages) {
-    table.push([id ?? unknown, ...named ? [ownId ?? ''] : [], due?.toISOString() ?? unknown, due === null ? '' : distanceAsText(due.getTime(), nowMs), formatBytes(bytes)])
+    table.push([
+      id ?? unknown,
+      ...named ? [ownId ?? ''] : [],
+      due?.toISOString() ?? unknown,
+      due === null ? '' : distanceAsText(due.getTime(), nowMs),
+      formatBytes(bytes)
+    ])
   }
   return table.toString()
 }
@@ -42,17 +62,28 @@ export function partitionsAsText (partitions: readonly PartitionTotals[], nowMs:
   return table.toString()
 }
 
-export function topicsAsText (topics: ReadonlyArray<{ readonly topic: string, readonly partitions: readonly PartitionTotals[] }>, nowMs: number): string {
+export function topicsAsText (
+  topics: ReadonlyArray<{ readonly topic: string, readonly partitions: readonly PartitionTotals[] }>,
+  nowMs: number
+): string {
   const table = new Table(['topic', ...countHead])
   for (const { topic, partitions } of topics) table.push([topic, ...countsOf(partitions, nowMs)])
   return table.toString()
 }
 
 function countsOf (partitions: readonly PartitionTotals[], nowMs: number): Array<string | number> {
-  const sum = (count: (totals: PartitionTotals) => number): number => partitions.reduce((sum, totals) => sum + count(totals), 0)
-  const nextDueMs = partitions.reduce((next, { nextDueMs }) => nextDueMs < 0 ? next : Math.min(next, nextDueMs), Infinity)
+  const sum = (count: (totals: PartitionTotals) => number): number =>
+    partitions.reduce((sum, totals) => sum + count(totals), 0)
+  const nextDueMs = partitions.reduce(
+    (next, { nextDueMs }) => nextDueMs < 0 ? next : Math.min(next, nextDueMs),
+    Infinity
+  )
   return [
-    sum(({ pending }) => pending), formatBytes(sum(({ pendingBytes }) => pendingBytes)), nextDueMs === Infinity ? unknown : distanceAsText(nextDueMs, nowMs),
-    sum(({ delivered }) => delivered), sum(({ cancelled }) => cancelled), sum(({ failed }) => failed)
+    sum(({ pending }) => pending),
+    formatBytes(sum(({ pendingBytes }) => pendingBytes)),
+    nextDueMs === Infinity ? unknown : distanceAsText(nextDueMs, nowMs),
+    sum(({ delivered }) => delivered),
+    sum(({ cancelled }) => cancelled),
+    sum(({ failed }) => failed)
   ]
 }

@@ -42,7 +42,11 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
   else console.log(countsAsText(counts, systemClock.wallMs()))
 }
 
-async function listLetters ({ cluster, config }: Session, names: RetryNames, { json, key, error }: DlqFlags): Promise<void> {
+async function listLetters (
+  { cluster, config }: Session,
+  names: RetryNames,
+  { json, key, error }: DlqFlags
+): Promise<void> {
   const count = config.count < 0 ? usualCount : config.count
   const isChosen = choiceOf({ key, error })
   const letters: DeadLetter[] = []
@@ -54,8 +58,13 @@ async function listLetters ({ cluster, config }: Session, names: RetryNames, { j
     letters.push(letter)
   }
   if (json === true) printJson(letters.map(letterAsJson))
-  else if (letters.length === 0 && !isMore) printLine(`no dead letters of ${names.topic} for group ${names.group}${key === undefined && error === undefined ? '' : ' are like that'}`)
-  else console.log(lettersAsText(letters, systemClock.wallMs()))
+  else if (letters.length === 0 && !isMore) {
+    printLine(
+      `no dead letters of ${names.topic} for group ${names.group}${
+        key === undefined && error === undefined ? '' : ' are like that'
+      }`
+    )
+  } else console.log(lettersAsText(letters, systemClock.wallMs()))
   if (isMore) printNote('there are more; see them with --count N')
 }
 
@@ -69,24 +78,40 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   if (flags.json === true) printJson(letters.map(letterAsJson))
   else for (const line of letters.flatMap(letterAsText)) printLine(line)
   const missing = ids.filter(id => !letters.some(letter => letter.id === id))
-  if (missing.length > 0) throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}, or no longer`, exitCode.notFound)
+  if (missing.length > 0) {
+    throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}, or no longer`, exitCode.notFound)
+  }
 }
 
-export async function settleDeadLetters (session: Session, flags: DlqFlags, settlement: Settlement, ids: readonly string[]): Promise<void> {
+export async function settleDeadLetters (
+  session: Session,
+  flags: DlqFlags,
+  settlement: Settlement,
+  ids: readonly string[]
+): Promise<void> {
   const { all = false, key, error } = flags
   const filter: DeadLetterFilter = { key, error, ...ids.length > 0 ? { ids } : {} }
   const isFiltered = Object.values(filter).some(value => value !== undefined)
-  if (all === isFiltered) throw new CliError(`say which dead letters, with ${all ? 'either --all or a choice' : 'ids, --key, --error, or --all'}`, exitCode.usage)
+  if (all === isFiltered) {
+    throw new CliError(
+      `say which dead letters, with ${all ? 'either --all or a choice' : 'ids, --key, --error, or --all'}`,
+      exitCode.usage
+    )
+  }
   const isChosen = choiceOf(filter)
   const names = one(session, flags, await find(session, flags))
   const count = await new DeadLetterBox(clientOn(session.cluster), names).settle(settlement, isChosen)
-  if (flags.json === true) printJson({ topic: names.topic, group: names.group, [settlement === 'redrive' ? 'redriven' : 'dropped']: count })
-  else if (settlement === 'drop') printLine(`dropped ${plural(count, 'dead letter')} of ${names.topic} for group ${names.group}`)
-  else printLine(`group ${names.group} tries ${plural(count, 'dead letter')} of ${names.topic} again`)
+  if (flags.json === true) {
+    printJson({ topic: names.topic, group: names.group, [settlement === 'redrive' ? 'redriven' : 'dropped']: count })
+  } else if (settlement === 'drop') {
+    printLine(`dropped ${plural(count, 'dead letter')} of ${names.topic} for group ${names.group}`)
+  } else printLine(`group ${names.group} tries ${plural(count, 'dead letter')} of ${names.topic} again`)
 }
 
 async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<RetryNames[]> {
-  return (await findDeadLetters(cluster)).filter(names => (topic === undefined || names.topic === topic) && (group === undefined || names.group === group))
+  return (await findDeadLetters(cluster)).filter(names =>
+    (topic === undefined || names.topic === topic) && (group === undefined || names.group === group)
+  )
 }
 
 /** @throws CliError unless the flags mean one topic and one group */
@@ -94,7 +119,17 @@ function one ({ config }: Session, { topic, group }: DlqFlags, found: readonly R
   if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
   if (found.length === 1) return found[0]!
   const wanted = [topic === undefined ? '' : ` of ${topic}`, group === undefined ? '' : ` for group ${group}`].join('')
-  if (found.length === 0) throw new CliError(`there are no dead letters${wanted}; see what there is: ${commandLine('dlq list', config.brokerAddrs)}`, exitCode.notFound)
+  if (found.length === 0) {
+    throw new CliError(
+      `there are no dead letters${wanted}; see what there is: ${commandLine('dlq list', config.brokerAddrs)}`,
+      exitCode.notFound
+    )
+  }
   const choices = found.slice(0, 5).map(names => `--topic ${shellWord(names.topic)} --group ${shellWord(names.group)}`)
-  throw new CliError(`there are several kinds of dead letters${wanted}; say which: ${choices.join(', or ')}${found.length > choices.length ? ', …' : ''}`, exitCode.usage)
+  throw new CliError(
+    `there are several kinds of dead letters${wanted}; say which: ${choices.join(', or ')}${
+      found.length > choices.length ? ', …' : ''
+    }`,
+    exitCode.usage
+  )
 }

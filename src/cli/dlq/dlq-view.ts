@@ -16,26 +16,44 @@ export interface LetterCount {
 const unknown = '-'
 const errorChars = 60
 
-const ago = (date: Date | null, nowMs: number): string => date === null ? unknown : `${spanAsText(Math.max(0, nowMs - date.getTime()))} ago`
+const ago = (date: Date | null, nowMs: number): string =>
+  date === null ? unknown : `${spanAsText(Math.max(0, nowMs - date.getTime()))} ago`
 const shortened = (text: string): string => text.length <= errorChars ? text : `${text.slice(0, errorChars - 1)}…`
 
 export function countsAsText (counts: readonly LetterCount[], nowMs: number): string {
   const table = new Table(['topic', 'group', 'dead letters', 'last failure', 'kept in'])
-  for (const { topic, group, count, lastFailure, deadLetters } of counts) table.push([topic, group, count, ago(lastFailure, nowMs), deadLetters])
+  for (const { topic, group, count, lastFailure, deadLetters } of counts) {
+    table.push([topic, group, count, ago(lastFailure, nowMs), deadLetters])
+  }
   return table.toString()
 }
 
 export function lettersAsText (letters: readonly DeadLetter[], nowMs: number): string {
   const table = new Table(['id', 'key', 'attempts', 'last failure', 'error'])
-  for (const { id, key, attempts, lastFailure, error } of letters) table.push([id, key === null ? unknown : shortened(String(key)), attempts, ago(lastFailure, nowMs), shortened(error ?? unknown)])
+  for (const { id, key, attempts, lastFailure, error } of letters) {
+    table.push([
+      id,
+      key === null ? unknown : shortened(String(key)),
+      attempts,
+      ago(lastFailure, nowMs),
+      shortened(error ?? unknown)
+    ])
+  }
   return table.toString()
 }
 
 /** Lines. */
-export function letterAsText ({ id, topic, partition, offset, timestamp, key, value, headers, attempts, error, firstFailure, lastFailure }: DeadLetter): string[] {
+export function letterAsText (
+  { id, topic, partition, offset, timestamp, key, value, headers, attempts, error, firstFailure, lastFailure }:
+    DeadLetter
+): string[] {
   return [
     `${id}  from ${topic}, partition ${partition}, offset ${offset}, sent at ${new Date(timestamp).toISOString()}`,
-    `  failed ${attempts === 1 ? 'once' : `${attempts} times`}${lastFailure === null ? '' : `, from ${(firstFailure ?? lastFailure).toISOString()} to ${lastFailure.toISOString()}`}`,
+    `  failed ${attempts === 1 ? 'once' : `${attempts} times`}${
+      lastFailure === null
+        ? ''
+        : `, from ${(firstFailure ?? lastFailure).toISOString()} to ${lastFailure.toISOString()}`
+    }`,
     ...error === null ? [] : [`  error: ${error}`],
     ...key === null ? [] : [`  key: ${String(key)}`],
     ...Object.entries(headers).map(([name, header]) => `  header ${name}: ${String(header)}`),
@@ -44,5 +62,10 @@ export function letterAsText ({ id, topic, partition, offset, timestamp, key, va
 }
 
 export function letterAsJson ({ key, value, headers, ...rest }: DeadLetter): object {
-  return { ...rest, ...bytesAsJson('key', key), ...bytesAsJson('value', value), headers: Object.entries(headers).map(([name, header]) => ({ name, ...bytesAsJson('value', header) })) }
+  return {
+    ...rest,
+    ...bytesAsJson('key', key),
+    ...bytesAsJson('value', value),
+    headers: Object.entries(headers).map(([name, header]) => ({ name, ...bytesAsJson('value', header) }))
+  }
 }

@@ -9,7 +9,15 @@ import { type Position, readLag } from '../../client/admin/group-lag.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
-import { parseTarget, parseTopic, planReset, type ResetPartition, type Target, type TargetFlags, type TopicChoice } from './offset-reset.ts'
+import {
+  parseTarget,
+  parseTopic,
+  planReset,
+  type ResetPartition,
+  type Target,
+  type TargetFlags,
+  type TopicChoice
+} from './offset-reset.ts'
 import { printJson, printLine, printNote, say } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -29,15 +37,28 @@ const states = ['Empty', 'Stable', 'PreparingRebalance', 'CompletingRebalance', 
 export async function listGroups ({ config, cluster }: Session, { state = [], json }: GroupFlags): Promise<void> {
   const wanted = state.flatMap(text => text.split(',')).map(text => text.trim().toLowerCase())
   const wrong = wanted.find(text => !states.some(known => known.toLowerCase() === text))
-  if (wrong !== undefined) throw new CliError(`--state: ${JSON.stringify(wrong)} is not allowed; allowed: ${states.join(', ')}`, exitCode.usage)
-  const groups = (await new GroupAdmin(cluster).list()).filter(({ state }) => wanted.length === 0 || wanted.includes(state.toLowerCase()))
+  if (wrong !== undefined) {
+    throw new CliError(
+      `--state: ${JSON.stringify(wrong)} is not allowed; allowed: ${states.join(', ')}`,
+      exitCode.usage
+    )
+  }
+  const groups = (await new GroupAdmin(cluster).list()).filter(({ state }) =>
+    wanted.length === 0 || wanted.includes(state.toLowerCase())
+  )
   if (json === true) return printJson(groupsAsJson(groups))
   if (groups.length > 0) return console.log(groupsAsText(groups))
-  printLine(wanted.length > 0 ? `no group is in this state; see all: ${commandLine('group list', config.brokerAddrs)}` : 'no groups yet; a group begins with its first consumer')
+  printLine(
+    wanted.length > 0
+      ? `no group is in this state; see all: ${commandLine('group list', config.brokerAddrs)}`
+      : 'no groups yet; a group begins with its first consumer'
+  )
 }
 
 export async function describeGroups (session: Session, { group: names = [], json }: GroupFlags): Promise<void> {
-  if (names.length === 0 || names.includes('')) throw new CliError('no group named; use --group NAME, and repeat it for more', exitCode.usage)
+  if (names.length === 0 || names.includes('')) {
+    throw new CliError('no group named; use --group NAME, and repeat it for more', exitCode.usage)
+  }
   const admin = new GroupAdmin(session.cluster)
   const shown = []
   for (const name of new Set(names)) {
@@ -55,7 +76,9 @@ function positionsOf ({ members = [] }: Group, offsets: readonly GroupOffset[]):
   for (const { topic, partitions } of members.flatMap(({ assignment = [] }) => assignment)) {
     for (const partition of partitions) positions.set(`${topic}/${partition}`, { topic, partition, committed: null })
   }
-  for (const { topic, partition, offset } of offsets) positions.set(`${topic}/${partition}`, { topic, partition, committed: offset })
+  for (const { topic, partition, offset } of offsets) {
+    positions.set(`${topic}/${partition}`, { topic, partition, committed: offset })
+  }
   return [...positions.values()]
 }
 
@@ -64,7 +87,9 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   const name = oneGroup(flags)
   const target = parseTarget(flags, systemClock.wallMs())
   const choices = flags.topic?.map(parseTopic)
-  if ((choices === undefined) === (flags.allTopics !== true)) throw new CliError('say either --topic TOPIC or --all-topics', exitCode.usage)
+  if ((choices === undefined) === (flags.allTopics !== true)) {
+    throw new CliError('say either --topic TOPIC or --all-topics', exitCode.usage)
+  }
   const execute = flags.execute === true
   if (execute && flags.dryRun === true) throw new CliError('--dry-run and --execute exclude each other', exitCode.usage)
 
@@ -73,48 +98,91 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   if (group === undefined && choices === undefined) await findGroup(session, admin, name)
   if (group !== undefined) refuseMembers(session, group, 'set offsets')
   const committed = await admin.offsets(name)
-  const partitions = await retrying(cluster.timeoutMs, () => partitionsToReset(session, choices ?? topicsOf(committed), committed, target, choices === undefined),
-    error => error instanceof BrokerError && error.canRetry)
-  if (partitions.length === 0) throw new CliError(`group ${name} has no committed offsets; name a topic with --topic TOPIC`, exitCode.notFound)
+  const partitions = await retrying(
+    cluster.timeoutMs,
+    () => partitionsToReset(session, choices ?? topicsOf(committed), committed, target, choices === undefined),
+    error => error instanceof BrokerError && error.canRetry
+  )
+  if (partitions.length === 0) {
+    throw new CliError(`group ${name} has no committed offsets; name a topic with --topic TOPIC`, exitCode.notFound)
+  }
   const changes = partitions.map(partition => planReset(target, partition)).sort(byPartition)
-  const offsets = changes.flatMap(({ topic, partition, after }) => after === null ? [] : [{ topic, partition, offset: after }])
+  const offsets = changes.flatMap(({ topic, partition, after }) =>
+    after === null ? [] : [{ topic, partition, offset: after }]
+  )
 
-  if (execute && offsets.length > 0) await withoutMembers(session, name, 'set offsets', () => admin.commit(name, offsets))
+  if (execute && offsets.length > 0) {
+    await withoutMembers(session, name, 'set offsets', () => admin.commit(name, offsets))
+  }
   if (flags.json === true) printJson({ group: name, executed: execute, changes })
   else console.log(changesAsText(changes))
-  if (group === undefined && offsets.length > 0) printNote(`note: there ${execute ? 'was' : 'is'} no group ${name} yet; it begins with these offsets`)
-  say(flags, execute ? `set ${plural(offsets.length, 'offset')} of group ${name}` : 'nothing was changed; run the command again with --execute to set these offsets')
+  if (group === undefined && offsets.length > 0) {
+    printNote(`note: there ${execute ? 'was' : 'is'} no group ${name} yet; it begins with these offsets`)
+  }
+  say(
+    flags,
+    execute
+      ? `set ${plural(offsets.length, 'offset')} of group ${name}`
+      : 'nothing was changed; run the command again with --execute to set these offsets'
+  )
 }
 
 /** @param skipsGone  partitions that do not exist any more are left out instead of refused */
-async function partitionsToReset ({ cluster, config }: Session, choices: readonly TopicChoice[], committed: readonly GroupOffset[], target: Target, skipsGone: boolean): Promise<ResetPartition[]> {
-  const topics = new Map((await cluster.existingTopics([...new Set(choices.map(({ topic }) => topic))])).map(topic => [topic.name, topic]))
+async function partitionsToReset (
+  { cluster, config }: Session,
+  choices: readonly TopicChoice[],
+  committed: readonly GroupOffset[],
+  target: Target,
+  skipsGone: boolean
+): Promise<ResetPartition[]> {
+  const topics = new Map(
+    (await cluster.existingTopics([...new Set(choices.map(({ topic }) => topic))])).map(topic => [topic.name, topic])
+  )
   const offsets = new Map(committed.map(({ topic, partition, offset }) => [`${topic}/${partition}`, offset]))
   const found = new Map<string, ResetPartition>()
   for (const { topic: name, partitions } of choices) {
     const topic = topics.get(name)
     if (topic === undefined) {
       if (skipsGone) continue
-      throw new CliError(`there is no topic ${name}; see what there is: ${commandLine('list-topics', config.brokerAddrs)}`, exitCode.notFound)
+      throw new CliError(
+        `there is no topic ${name}; see what there is: ${commandLine('list-topics', config.brokerAddrs)}`,
+        exitCode.notFound
+      )
     }
     const missing = partitions?.find(index => topic.partitions[index] === undefined)
-    if (missing !== undefined && !skipsGone) throw new CliError(`topic ${name} has partitions 0 to ${topic.partitions.length - 1}, not ${missing}`, exitCode.notFound)
+    if (missing !== undefined && !skipsGone) {
+      throw new CliError(
+        `topic ${name} has partitions 0 to ${topic.partitions.length - 1}, not ${missing}`,
+        exitCode.notFound
+      )
+    }
     const wanted = topic.partitions.filter(({ index }) => partitions === undefined || partitions.includes(index))
     const leaderless = wanted.find(({ leader }) => leader < 0)
-    if (leaderless !== undefined) throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `${name}/${leaderless.index} has no leader`)
+    if (leaderless !== undefined) {
+      throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `${name}/${leaderless.index} has no leader`)
+    }
     const indexes = wanted.map(({ index }) => index)
     const ranges = await cluster.offsets(topic, indexes)
     const fromTime = target.kind === 'time' ? await cluster.offsetsAt(topic, indexes, target.ms) : undefined
     for (const [partition, range] of ranges) {
       const label = `${name}/${partition}`
-      found.set(label, { topic: name, partition, committed: offsets.get(label) ?? null, range, fromTime: fromTime?.get(partition) })
+      found.set(label, {
+        topic: name,
+        partition,
+        committed: offsets.get(label) ?? null,
+        range,
+        fromTime: fromTime?.get(partition)
+      })
     }
   }
   return [...found.values()]
 }
 
 const topicsOf = (offsets: readonly GroupOffset[]): TopicChoice[] =>
-  [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topic, same]) => ({ topic, partitions: same.map(({ partition }) => partition) }))
+  [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topic, same]) => ({
+    topic,
+    partitions: same.map(({ partition }) => partition)
+  }))
 
 export async function deleteGroup (session: Session, flags: GroupFlags): Promise<void> {
   const name = oneGroup(flags)
@@ -128,23 +196,52 @@ export async function deleteGroup (session: Session, flags: GroupFlags): Promise
 }
 
 /** Members may be there as long as they do not read the topics. Returns what was done. */
-async function deleteOffsets (session: Session, admin: GroupAdmin, name: string, choices: readonly TopicChoice[]): Promise<string> {
-  const offsets = (await admin.offsets(name)).filter(({ topic, partition }) => choices.some(choice => choice.topic === topic && choice.partitions?.includes(partition) !== false))
+async function deleteOffsets (
+  session: Session,
+  admin: GroupAdmin,
+  name: string,
+  choices: readonly TopicChoice[]
+): Promise<string> {
+  const offsets = (await admin.offsets(name)).filter(({ topic, partition }) =>
+    choices.some(choice => choice.topic === topic && choice.partitions?.includes(partition) !== false)
+  )
   const topics = choices.map(({ topic }) => topic).join(', ')
-  if (offsets.length === 0) throw new CliError(`group ${name} has no committed offsets of ${topics}; see ${commandLine(`group describe --group ${shellWord(name)}`, session.config.brokerAddrs)}`, exitCode.notFound)
+  if (offsets.length === 0) {
+    throw new CliError(
+      `group ${name} has no committed offsets of ${topics}; see ${
+        commandLine(`group describe --group ${shellWord(name)}`, session.config.brokerAddrs)
+      }`,
+      exitCode.notFound
+    )
+  }
   try {
     await admin.deleteOffsets(name, offsets)
   } catch (error) {
     const code = error instanceof BrokerError ? error.code : ''
-    if (code === 'GROUP_SUBSCRIBED_TO_TOPIC') throw new CliError(`members of group ${name} read ${topics}; ${stopFirst(session, name, 'delete these offsets')}`, exitCode.refused)
-    if (code === 'UNKNOWN_TOPIC_OR_PARTITION') throw new CliError(`${topics}: deleted, at least in part; brokers drop the offsets of deleted topics by themselves`, exitCode.notFound)
+    if (code === 'GROUP_SUBSCRIBED_TO_TOPIC') {
+      throw new CliError(
+        `members of group ${name} read ${topics}; ${stopFirst(session, name, 'delete these offsets')}`,
+        exitCode.refused
+      )
+    }
+    if (code === 'UNKNOWN_TOPIC_OR_PARTITION') {
+      throw new CliError(
+        `${topics}: deleted, at least in part; brokers drop the offsets of deleted topics by themselves`,
+        exitCode.notFound
+      )
+    }
     throw error
   }
   return `deleted ${plural(offsets.length, 'committed offset')} of group ${name}`
 }
 
 function oneGroup ({ group = [] }: GroupFlags): string {
-  if (group.length !== 1 || group[0] === '') throw new CliError(`${group.length > 1 ? 'more than one group' : 'no group'} named; use --group NAME once`, exitCode.usage)
+  if (group.length !== 1 || group[0] === '') {
+    throw new CliError(
+      `${group.length > 1 ? 'more than one group' : 'no group'} named; use --group NAME once`,
+      exitCode.usage
+    )
+  }
   return group[0]!
 }
 
@@ -152,28 +249,52 @@ async function findGroup ({ config }: Session, admin: GroupAdmin, name: string):
   const group = await admin.find(name)
   if (group !== undefined) return group
   const others = (await admin.list()).map(({ id }) => id)
-  throw new CliError(`there is no group ${name}${suggestion(name, others)}; see ${commandLine('group list', config.brokerAddrs)}`, exitCode.notFound)
+  throw new CliError(
+    `there is no group ${name}${suggestion(name, others)}; see ${commandLine('group list', config.brokerAddrs)}`,
+    exitCode.notFound
+  )
 }
 
 function refuseMembers (session: Session, { id, state, members }: Group, purpose: string): void {
   if (state === 'Empty') return
   const clients = [...new Set(members?.map(({ clientId, host }) => `${clientId} on ${host}`))]
   const listed = clients.length === 0 ? '' : ` (${clients.slice(0, 3).join(', ')}${clients.length > 3 ? ', …' : ''})`
-  throw new CliError(`group ${id} has ${members === undefined ? 'members' : plural(members.length, 'member')}${listed}; ${stopFirst(session, id, purpose)}`, exitCode.refused)
+  throw new CliError(
+    `group ${id} has ${members === undefined ? 'members' : plural(members.length, 'member')}${listed}; ${
+      stopFirst(session, id, purpose)
+    }`,
+    exitCode.refused
+  )
 }
 
 const stopFirst = ({ config }: Session, name: string, purpose: string): string =>
-  `stop its consumers first to ${purpose} (one that was killed counts until its session ends); see ${commandLine(`group describe --group ${shellWord(name)}`, config.brokerAddrs)}`
+  `stop its consumers first to ${purpose} (one that was killed counts until its session ends); see ${
+    commandLine(`group describe --group ${shellWord(name)}`, config.brokerAddrs)
+  }`
 
 /** How brokers refuse what only a group without members allows. */
-const memberErrors = ['NON_EMPTY_GROUP', 'UNKNOWN_MEMBER_ID', 'ILLEGAL_GENERATION', 'REBALANCE_IN_PROGRESS', 'STALE_MEMBER_EPOCH']
+const memberErrors = [
+  'NON_EMPTY_GROUP',
+  'UNKNOWN_MEMBER_ID',
+  'ILLEGAL_GENERATION',
+  'REBALANCE_IN_PROGRESS',
+  'STALE_MEMBER_EPOCH'
+]
 
 /** Runs what needs a group without members. */
-async function withoutMembers (session: Session, name: string, purpose: string, act: () => Promise<void>): Promise<void> {
+async function withoutMembers (
+  session: Session,
+  name: string,
+  purpose: string,
+  act: () => Promise<void>
+): Promise<void> {
   try {
     await act()
   } catch (error) {
     if (!(error instanceof BrokerError) || !memberErrors.includes(error.code)) throw error
-    throw new CliError(`a consumer has joined group ${name} meanwhile; ${stopFirst(session, name, purpose)}`, exitCode.refused)
+    throw new CliError(
+      `a consumer has joined group ${name} meanwhile; ${stopFirst(session, name, purpose)}`,
+      exitCode.refused
+    )
   }
 }

@@ -7,38 +7,72 @@ import { examples } from '../help.ts'
 type Commands = typeof import('./group-commands.ts')
 
 export function addGroupCommands (program: Command): void {
-  const group = program.command('group').description('show consumer groups and how far they are behind, and set their offsets')
-  const add = (name: string, about: string, lines: readonly string[], run: (commands: Commands, session: Session, flags: GroupFlags) => Promise<void>): Command =>
+  const group = program.command('group').description(
+    'show consumer groups and how far they are behind, and set their offsets'
+  )
+  const add = (
+    name: string,
+    about: string,
+    lines: readonly string[],
+    run: (commands: Commands, session: Session, flags: GroupFlags) => Promise<void>
+  ): Command =>
     addConnectionFlags(group.command(name).description(about))
       .option('--json', 'JSON instead of tables')
       .addHelpText('after', examples(...lines.map(line => `group ${name} ${line}`.trimEnd())))
       .action(async (flags: GroupFlags) => {
         // Here --topic can name several topics; the settings that all commands share know one.
         const { topic, ...shared } = flags
-        await withSession(`group ${name}`, shared, async session => await run(await import('./group-commands.ts'), session, flags))
+        await withSession(
+          `group ${name}`,
+          shared,
+          async session => await run(await import('./group-commands.ts'), session, flags)
+        )
       })
 
-  add('list', 'list all groups', ['', '--state empty'], (commands, session, flags) => commands.listGroups(session, flags))
+  add(
+    'list',
+    'list all groups',
+    ['', '--state empty'],
+    (commands, session, flags) => commands.listGroups(session, flags)
+  )
     .option('--state <state>', 'only groups in this state, such as stable or empty; repeat it for more', collect)
-  add('describe', 'show members, committed offsets and lag of groups', ['--group billing', '--group billing --group shipping --json'], (commands, session, flags) => commands.describeGroups(session, flags))
+  add('describe', 'show members, committed offsets and lag of groups', [
+    '--group billing',
+    '--group billing --group shipping --json'
+  ], (commands, session, flags) => commands.describeGroups(session, flags))
     .option('--group <name>', 'group; repeat it for more', collect)
-    .addHelpText('after', '\nLag counts the offsets from the committed one to the end of the partition. Lag in seconds is the age of the first unread message.\nA dash stands for what is not known.')
-  add('reset-offsets', 'choose where a group without members goes on; shows the plan unless --execute is given',
-    ['--group billing --topic orders --to-earliest', '--group billing --topic orders:0,2 --by-duration 1h --execute', '--group billing --all-topics --to-datetime 2026-12-31T18:00:00Z --execute'],
-    (commands, session, flags) => commands.resetOffsets(session, flags))
+    .addHelpText(
+      'after',
+      '\nLag counts the offsets from the committed one to the end of the partition. Lag in seconds is the age of the first unread message.\nA dash stands for what is not known.'
+    )
+  add('reset-offsets', 'choose where a group without members goes on; shows the plan unless --execute is given', [
+    '--group billing --topic orders --to-earliest',
+    '--group billing --topic orders:0,2 --by-duration 1h --execute',
+    '--group billing --all-topics --to-datetime 2026-12-31T18:00:00Z --execute'
+  ], (commands, session, flags) => commands.resetOffsets(session, flags))
     .option('--group <name>', 'group', collect)
     .option('--topic <topic>', 'topic, or TOPIC:0,1,2 for some of its partitions; repeat it for more', collect)
     .option('--all-topics', 'all partitions of which the group has committed offsets')
     .option('--to-earliest', 'to the first message there is')
     .option('--to-latest', 'to the end: only new messages will be read')
     .option('--to-offset <offset>', 'to this offset')
-    .option('--to-datetime <time>', 'to the first message from a time on, such as 2026-12-31T18:00:00Z; UTC without a time zone')
+    .option(
+      '--to-datetime <time>',
+      'to the first message from a time on, such as 2026-12-31T18:00:00Z; UTC without a time zone'
+    )
     .option('--by-duration <duration>', 'to the first message of the last 30m, 1h or PT1H')
     .option('--shift-by <n>', 'by so many messages, forwards or (-10) back')
     .option('--to-current', 'to the committed offset, or to the end where there is none')
     .option('--dry-run', 'only show the plan: this is the default')
     .option('--execute', 'set the offsets')
-  add('delete', 'delete a group without members, or its offsets of a topic', ['--group billing', '--group billing --topic orders'], (commands, session, flags) => commands.deleteGroup(session, flags))
+  add('delete', 'delete a group without members, or its offsets of a topic', [
+    '--group billing',
+    '--group billing --topic orders'
+  ], (commands, session, flags) => commands.deleteGroup(session, flags))
     .option('--group <name>', 'group', collect)
-    .option('--topic <topic>', 'delete only the committed offsets of this topic, or of TOPIC:0,1,2; repeat it for more', collect)
+    .option(
+      '--topic <topic>',
+      'delete only the committed offsets of this topic, or of TOPIC:0,1,2; repeat it for more',
+      collect
+    )
 }

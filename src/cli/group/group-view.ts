@@ -14,29 +14,67 @@ const unknown = '-'
 
 export function groupsAsText (groups: readonly GroupSummary[]): string {
   const table = new Table(['group', 'state', 'type', 'members', 'coordinator'])
-  for (const { id, state, type, memberCount, coordinator } of groups) table.push([id, state, type, memberCount ?? unknown, brokerAsText(coordinator)])
+  for (const { id, state, type, memberCount, coordinator } of groups) {
+    table.push([id, state, type, memberCount ?? unknown, brokerAsText(coordinator)])
+  }
   return table.toString()
 }
 
 export const groupsAsJson = (groups: readonly GroupSummary[]): object =>
-  groups.map(({ id, state, type, memberCount, coordinator }) => ({ group: id, state, type, members: memberCount ?? null, coordinator }))
+  groups.map(({ id, state, type, memberCount, coordinator }) => ({
+    group: id,
+    state,
+    type,
+    members: memberCount ?? null,
+    coordinator
+  }))
 
-export function groupAsText ({ id, state, type, assignor, coordinator, members }: Group, { partitions, gone }: GroupLag): string {
+export function groupAsText (
+  { id, state, type, assignor, coordinator, members }: Group,
+  { partitions, gone }: GroupLag
+): string {
   const owners = ownersOf(members ?? [])
   const count = members === undefined ? 'members unknown' : plural(members.length, 'member')
-  const lines = [printable(`group ${id}  ${state}  ${type}  ${count}${assignor === '' ? '' : `  assignor ${assignor}`}  coordinator ${brokerAsText(coordinator)}`)]
+  const lines = [
+    printable(
+      `group ${id}  ${state}  ${type}  ${count}${assignor === '' ? '' : `  assignor ${assignor}`}  coordinator ${
+        brokerAsText(coordinator)
+      }`
+    )
+  ]
   if (members === undefined) lines.push('the broker shows members only of groups that use the classic protocol')
   if (members !== undefined && members.length > 0) {
     const table = new Table(['member', 'client', 'host', 'assignment'])
     for (const { id, instanceId, clientId, host, assignment } of members) {
-      table.push([instanceId === null ? id : `${id} (${instanceId})`, clientId, host, assignment === undefined ? unknown : assignment.map(topicAsText).join(', ')])
+      table.push([
+        instanceId === null ? id : `${id} (${instanceId})`,
+        clientId,
+        host,
+        assignment === undefined ? unknown : assignment.map(topicAsText).join(', ')
+      ])
     }
     lines.push(table.toString())
   }
   if (partitions.length > 0) {
-    const table = new Table(['topic', 'partition', 'committed', 'end offset', 'lag', 'lag in seconds', ...owners.size > 0 ? ['member'] : []])
+    const table = new Table([
+      'topic',
+      'partition',
+      'committed',
+      'end offset',
+      'lag',
+      'lag in seconds',
+      ...owners.size > 0 ? ['member'] : []
+    ])
     for (const { topic, partition, committed, end, lag, lagSeconds } of partitions) {
-      table.push([topic, partition, committed ?? unknown, end ?? unknown, lag ?? unknown, secondsAsText(lagSeconds), ...owners.size > 0 ? [owners.get(`${topic}/${partition}`) ?? ''] : []])
+      table.push([
+        topic,
+        partition,
+        committed ?? unknown,
+        end ?? unknown,
+        lag ?? unknown,
+        secondsAsText(lagSeconds),
+        ...owners.size > 0 ? [owners.get(`${topic}/${partition}`) ?? ''] : []
+      ])
     }
     lines.push(table.toString())
   }
@@ -49,15 +87,29 @@ function sumAsText (partitions: readonly PartitionLag[]): string {
   if (partitions.length === 0) return 'no committed offsets'
   const { lag, lagSeconds, unknownPartitions } = sumOf(partitions)
   const behind = partitions.filter(({ lag }) => lag !== null && lag > 0).length
-  const age = lag === 0 ? '' : `; ${lagSeconds === null ? 'the age of the oldest is not known' : `the oldest is ${secondsAsText(lagSeconds)} s old`}`
-  return `lag: ${plural(lag, 'message')} in ${behind} of ${plural(partitions.length, 'partition')}${age}${unknownPartitions === 0 ? '' : `; unknown in ${unknownPartitions}`}`
+  const age = lag === 0
+    ? ''
+    : `; ${
+      lagSeconds === null ? 'the age of the oldest is not known' : `the oldest is ${secondsAsText(lagSeconds)} s old`
+    }`
+  return `lag: ${plural(lag, 'message')} in ${behind} of ${plural(partitions.length, 'partition')}${age}${
+    unknownPartitions === 0 ? '' : `; unknown in ${unknownPartitions}`
+  }`
 }
 
 /** Partitions whose lag is unknown are left out of the sum and counted. The age is unknown if that of a partition is. */
-function sumOf (partitions: readonly PartitionLag[]): { lag: number, lagSeconds: number | null, unknownPartitions: number } {
+function sumOf (
+  partitions: readonly PartitionLag[]
+): { lag: number, lagSeconds: number | null, unknownPartitions: number } {
   const known = partitions.filter(({ lag }) => lag !== null)
-  const lagSeconds = known.some(({ lagSeconds }) => lagSeconds === null) ? null : known.reduce((max, { lagSeconds }) => Math.max(max, lagSeconds!), 0)
-  return { lag: known.reduce((sum, { lag }) => sum + lag!, 0), lagSeconds, unknownPartitions: partitions.length - known.length }
+  const lagSeconds = known.some(({ lagSeconds }) => lagSeconds === null)
+    ? null
+    : known.reduce((max, { lagSeconds }) => Math.max(max, lagSeconds!), 0)
+  return {
+    lag: known.reduce((sum, { lag }) => sum + lag!, 0),
+    lagSeconds,
+    unknownPartitions: partitions.length - known.length
+  }
 }
 
 export function groupAsJson ({ id, members, ...group }: Group, { partitions, gone }: GroupLag): object {
@@ -67,7 +119,14 @@ export function groupAsJson ({ id, members, ...group }: Group, { partitions, gon
     ...group,
     members: members?.map(({ assignment, ...member }) => ({ ...member, assignment: assignment ?? null })) ?? null,
     partitions: partitions.map(({ topic, partition, committed, start, end, lag, lagSeconds }) => ({
-      topic, partition, committedOffset: committed, firstOffset: start, endOffset: end, lag, lagSeconds, member: owners.get(`${topic}/${partition}`) ?? null
+      topic,
+      partition,
+      committedOffset: committed,
+      firstOffset: start,
+      endOffset: end,
+      lag,
+      lagSeconds,
+      member: owners.get(`${topic}/${partition}`) ?? null
     })),
     ...sumOf(partitions),
     deleted: gone
@@ -77,13 +136,19 @@ export function groupAsJson ({ id, members, ...group }: Group, { partitions, gon
 export function changesAsText (changes: readonly Change[]): string {
   const noted = changes.some(({ note }) => note !== '')
   const table = new Table(['topic', 'partition', 'before', 'after', ...noted ? ['note'] : []])
-  for (const { topic, partition, before, after, note } of changes) table.push([topic, partition, before ?? unknown, after ?? unknown, ...noted ? [note] : []])
+  for (const { topic, partition, before, after, note } of changes) {
+    table.push([topic, partition, before ?? unknown, after ?? unknown, ...noted ? [note] : []])
+  }
   return table.toString()
 }
 
 /** The member that reads each `TOPIC/PARTITION`. */
 function ownersOf (members: readonly GroupMember[]): Map<string, string> {
-  return new Map(members.flatMap(({ id, assignment = [] }) => assignment.flatMap(({ topic, partitions }) => partitions.map(partition => [`${topic}/${partition}`, id] as const))))
+  return new Map(
+    members.flatMap(({ id, assignment = [] }) =>
+      assignment.flatMap(({ topic, partitions }) => partitions.map(partition => [`${topic}/${partition}`, id] as const))
+    )
+  )
 }
 
 export function topicAsText ({ topic, partitions }: AssignedTopic): string {
@@ -92,6 +157,7 @@ export function topicAsText ({ topic, partitions }: AssignedTopic): string {
 }
 
 /** Tenths matter only while there are few seconds. */
-const secondsAsText = (seconds: number | null): string => seconds === null ? unknown : seconds < 10 ? String(Number(seconds.toFixed(1))) : String(Math.round(seconds))
+const secondsAsText = (seconds: number | null): string =>
+  seconds === null ? unknown : seconds < 10 ? String(Number(seconds.toFixed(1))) : String(Math.round(seconds))
 
 export const brokerAsText = ({ id, host, port }: BrokerInfo): string => `${id} (${formatAddress({ host, port })})`

@@ -4,11 +4,11 @@ import { CliError, exitCode } from '../failure.ts'
 import { parseMoment, parseSpan, refuse } from '../terminal/times.ts'
 
 export type Target =
-  | { readonly kind: 'earliest' | 'latest' | 'current' }
-  | { readonly kind: 'offset', readonly offset: number }
-  | { readonly kind: 'shift', readonly by: number }
+  { readonly kind: 'earliest' | 'latest' | 'current' } |
+  { readonly kind: 'offset', readonly offset: number } |
+  { readonly kind: 'shift', readonly by: number } |
   /** The first message from a moment on, in milliseconds since 1970. */
-  | { readonly kind: 'time', readonly ms: number }
+  { readonly kind: 'time', readonly ms: number }
 
 export interface TargetFlags {
   readonly toEarliest?: boolean
@@ -20,7 +20,15 @@ export interface TargetFlags {
   readonly shiftBy?: string
 }
 
-const flagNames = ['--to-earliest', '--to-latest', '--to-offset N', '--to-datetime TIME', '--by-duration TIME', '--shift-by N', '--to-current']
+const flagNames = [
+  '--to-earliest',
+  '--to-latest',
+  '--to-offset N',
+  '--to-datetime TIME',
+  '--by-duration TIME',
+  '--shift-by N',
+  '--to-current'
+]
 
 /** @throws CliError  unless the flags name one target, in a form that is allowed */
 export function parseTarget (flags: TargetFlags, nowMs: number): Target {
@@ -29,11 +37,20 @@ export function parseTarget (flags: TargetFlags, nowMs: number): Target {
   if (toEarliest === true) given.push({ kind: 'earliest' })
   if (toLatest === true) given.push({ kind: 'latest' })
   if (toCurrent === true) given.push({ kind: 'current' })
-  if (toOffset !== undefined) given.push({ kind: 'offset', offset: wholeNumber('--to-offset', toOffset, /^\d{1,15}$/, 'a number from 0') })
-  if (shiftBy !== undefined) given.push({ kind: 'shift', by: wholeNumber('--shift-by', shiftBy, /^[+-]?\d{1,15}$/, 'a number of messages, such as 10 or -10') })
+  if (toOffset !== undefined) {
+    given.push({ kind: 'offset', offset: wholeNumber('--to-offset', toOffset, /^\d{1,15}$/, 'a number from 0') })
+  }
+  if (shiftBy !== undefined) {
+    given.push({
+      kind: 'shift',
+      by: wholeNumber('--shift-by', shiftBy, /^[+-]?\d{1,15}$/, 'a number of messages, such as 10 or -10')
+    })
+  }
   if (toDatetime !== undefined) given.push({ kind: 'time', ms: parseMoment('--to-datetime', toDatetime) })
   if (byDuration !== undefined) given.push({ kind: 'time', ms: nowMs - parseSpan('--by-duration', byDuration) })
-  if (given.length !== 1) throw new CliError(`say where the group is to go on, with one of: ${flagNames.join(', ')}`, exitCode.usage)
+  if (given.length !== 1) {
+    throw new CliError(`say where the group is to go on, with one of: ${flagNames.join(', ')}`, exitCode.usage)
+  }
   return given[0]!
 }
 
@@ -49,7 +66,8 @@ export interface TopicChoice {
 
 /** Reads `TOPIC` or `TOPIC:0,1,2`. */
 export function parseTopic (text: string): TopicChoice {
-  const [, topic, , list] = /^([^:]+)(:(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ?? refuse('--topic', text, 'TOPIC, or TOPIC:0,1,2 for some of its partitions')
+  const [, topic, , list] = /^([^:]+)(:(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ??
+    refuse('--topic', text, 'TOPIC, or TOPIC:0,1,2 for some of its partitions')
   return { topic: topic!, partitions: list === undefined ? undefined : [...new Set(list.split(',').map(Number))] }
 }
 
@@ -77,14 +95,28 @@ export interface ResetPartition {
 export function planReset (target: Target, { topic, partition, committed, range, fromTime }: ResetPartition): Change {
   const change = (wanted: number, note = ''): Change => {
     const after = Math.min(Math.max(wanted, range.start), range.end)
-    return { topic, partition, before: committed, after, note: after === wanted ? note : `${wanted} is ${wanted < after ? 'before the start' : 'past the end'}` }
+    return {
+      topic,
+      partition,
+      before: committed,
+      after,
+      note: after === wanted ? note : `${wanted} is ${wanted < after ? 'before the start' : 'past the end'}`
+    }
   }
   switch (target.kind) {
-    case 'earliest': return change(range.start)
-    case 'latest': return change(range.end)
-    case 'offset': return change(target.offset)
-    case 'time': return fromTime === undefined || fromTime < 0 ? change(range.end, 'no message since then') : change(fromTime)
-    case 'current': return committed === null ? change(range.end, 'nothing was committed') : change(committed)
-    case 'shift': return committed === null ? { topic, partition, before: null, after: null, note: 'nothing to shift: no offset is committed' } : change(committed + target.by)
+    case 'earliest':
+      return change(range.start)
+    case 'latest':
+      return change(range.end)
+    case 'offset':
+      return change(target.offset)
+    case 'time':
+      return fromTime === undefined || fromTime < 0 ? change(range.end, 'no message since then') : change(fromTime)
+    case 'current':
+      return committed === null ? change(range.end, 'nothing was committed') : change(committed)
+    case 'shift':
+      return committed === null
+        ? { topic, partition, before: null, after: null, note: 'nothing to shift: no offset is committed' }
+        : change(committed + target.by)
   }
 }

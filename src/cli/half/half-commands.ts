@@ -21,7 +21,9 @@ const usualCount = 100
 
 export async function listHalfMessages ({ cluster, config }: Session, { all = false, json }: HalfFlags): Promise<void> {
   const count = config.count < 0 ? usualCount : config.count
-  const topics = config.topic === '' ? (await cluster.topics(null)).filter(({ internal }) => !internal) : await cluster.topics([config.topic])
+  const topics = config.topic === ''
+    ? (await cluster.topics(null)).filter(({ internal }) => !internal)
+    : await cluster.topics([config.topic])
   const { router } = clientOn(cluster)
   const found: HalfMessage[] = []
   let isMore = false
@@ -34,8 +36,13 @@ export async function listHalfMessages ({ cluster, config }: Session, { all = fa
     if (isMore) break
   }
   if (json === true) printJson(found)
-  else if (found.length === 0) printLine(all ? 'no half message waits for a decision' : 'no half message is in doubt; see those whose producers are still asked with --all')
-  else console.log(asText(found, systemClock.wallMs()))
+  else if (found.length === 0) {
+    printLine(
+      all
+        ? 'no half message waits for a decision'
+        : 'no half message is in doubt; see those whose producers are still asked with --all'
+    )
+  } else console.log(asText(found, systemClock.wallMs()))
   if (isMore) printNote('there are more; see them with --count N')
 }
 
@@ -43,24 +50,43 @@ function asText (messages: readonly HalfMessage[], nowMs: number): string {
   const table = new Table(['id', 'topic', 'group', 'transaction', 'state', 'checks', 'size'])
   for (const { id, topic, group, transactionId, state, due, checks, bytes } of messages) {
     const ms = nowMs - due.getTime()
-    const since = state === 'inDoubt' ? `in doubt for ${spanAsText(Math.max(0, ms))}` : ms < 0 ? `asked in ${spanAsText(-ms)}` : `no producer for ${spanAsText(ms)}`
+    const since = state === 'inDoubt'
+      ? `in doubt for ${spanAsText(Math.max(0, ms))}`
+      : ms < 0
+      ? `asked in ${spanAsText(-ms)}`
+      : `no producer for ${spanAsText(ms)}`
     table.push([id, topic, group, transactionId, since, checks, formatBytes(bytes)])
   }
   return table.toString()
 }
 
 /** @throws CliError  for those that were decided otherwise before, or are not there */
-export async function decideHalfMessages ({ cluster }: Session, { json }: HalfFlags, decision: Decision, ids: readonly string[]): Promise<void> {
+export async function decideHalfMessages (
+  { cluster }: Session,
+  { json }: HalfFlags,
+  decision: Decision,
+  ids: readonly string[]
+): Promise<void> {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
-  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is no id of a half message, such as 4f1c22ab-0-17`, exitCode.usage)
+  if (wrong !== undefined) {
+    throw new CliError(`${JSON.stringify(wrong)} is no id of a half message, such as 4f1c22ab-0-17`, exitCode.usage)
+  }
   // A cluster that does not answer at all is told at once, rather than after all retries.
   await cluster.brokers()
   const { transactions } = clientOn(cluster)
   const decided = await Promise.all(ids.map(async id => await transactions.decide(id, decision)))
   const isDone = ({ state }: DelayedMessage): boolean => state === (decision === 'commit' ? 'delivered' : 'rolledBack')
-  const lines = (messages: readonly DelayedMessage[]): string[] => messages.map(message => messageAsText(message, systemClock.wallMs()))
+  const lines = (messages: readonly DelayedMessage[]): string[] =>
+    messages.map(message => messageAsText(message, systemClock.wallMs()))
   if (json === true) printJson(decided)
   else for (const line of lines(decided.filter(isDone))) printLine(line)
   const left = decided.filter(message => !isDone(message))
-  if (left.length > 0) throw new CliError(`${plural(left.length, 'message')} cannot be ${decision === 'commit' ? 'committed' : 'rolled back'}: ${lines(left).join('; ')}`, exitCode.refused)
+  if (left.length > 0) {
+    throw new CliError(
+      `${plural(left.length, 'message')} cannot be ${decision === 'commit' ? 'committed' : 'rolled back'}: ${
+        lines(left).join('; ')
+      }`,
+      exitCode.refused
+    )
+  }
 }

@@ -24,7 +24,12 @@ const spanMaxMs = 3650 * 86_400_000
 
 export function checkTubes (names: readonly string[]): void {
   const wrong = names.find(name => !hasBytes(name, tubeBytesMax))
-  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is no name of a tube; allowed: 1 to ${tubeBytesMax} bytes`, exitCode.usage)
+  if (wrong !== undefined) {
+    throw new CliError(
+      `${JSON.stringify(wrong)} is no name of a tube; allowed: 1 to ${tubeBytesMax} bytes`,
+      exitCode.usage
+    )
+  }
 }
 
 export function checkOwnId (text: string): string {
@@ -34,13 +39,17 @@ export function checkOwnId (text: string): string {
 const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buffer.byteLength(text) <= bytesMax
 
 export function parsePriority (text: string): number {
-  return /^\d{1,10}$/.test(text) && Number(text) <= priorityMax ? Number(text) : refuse('--priority', text, `a whole number from 0 to ${priorityMax}`)
+  return /^\d{1,10}$/.test(text) && Number(text) <= priorityMax
+    ? Number(text)
+    : refuse('--priority', text, `a whole number from 0 to ${priorityMax}`)
 }
 
 /** Milliseconds, up to ten years. */
 export function parseJobSpan (flag: string, text: string, minMs = 0): number {
   const ms = parseSpan(flag, text)
-  return ms >= minMs && ms <= spanMaxMs ? ms : refuse(flag, text, `a duration from ${minMs === 0 ? '0' : `${minMs}ms`} to 3650d`)
+  return ms >= minMs && ms <= spanMaxMs
+    ? ms
+    : refuse(flag, text, `a duration from ${minMs === 0 ? '0' : `${minMs}ms`} to 3650d`)
 }
 
 export const isJobId = (text: string): boolean => /^[1-9]\d{0,14}$/.test(text)
@@ -55,5 +64,7 @@ export function parseJobIds (words: readonly string[]): number[] {
 export function parseToken (text: string | undefined): number {
   if (text === undefined) return 0
   const token = Number(text)
-  return /^\d{1,16}$/.test(text) && token > 0 && Number.isSafeInteger(token) ? token : refuse('--token', text, 'the number that `jobs reserve --then keep` told')
+  return /^\d{1,16}$/.test(text) && token > 0 && Number.isSafeInteger(token)
+    ? token
+    : refuse('--token', text, 'the number that `jobs reserve --then keep` told')
 }

@@ -18,13 +18,18 @@ const countMax = 1000
 const batchJobsMax = 1000
 const states: readonly JobState[] = ['reserved', 'ready', 'delayed', 'buried']
 
-export async function countJobs ({ cluster, config }: Session, { json }: JobsFlags, name: string | undefined): Promise<void> {
+export async function countJobs (
+  { cluster, config }: Session,
+  { json }: JobsFlags,
+  name: string | undefined
+): Promise<void> {
   if (name !== undefined) checkTubes([name])
   const client = new JobClient(cluster)
   const tubes = name === undefined ? await client.tubes() : [await findTube(client, config.brokerAddrs, name)]
   if (json === true) printJson(name === undefined ? tubes.map(tubeAsJson) : tubeAsJson(tubes[0]!))
-  else if (tubes.length === 0) printLine(`there are no jobs; put one with: ${commandLine('jobs put TUBE TEXT', config.brokerAddrs)}`)
-  else console.log(tubesAsText(tubes, systemClock.wallMs()))
+  else if (tubes.length === 0) {
+    printLine(`there are no jobs; put one with: ${commandLine('jobs put TUBE TEXT', config.brokerAddrs)}`)
+  } else console.log(tubesAsText(tubes, systemClock.wallMs()))
 }
 
 async function findTube (client: JobClient, brokers: readonly string[], name: string): Promise<TubeCounts> {
@@ -34,7 +39,10 @@ async function findTube (client: JobClient, brokers: readonly string[], name: st
 
 async function refuseTube (client: JobClient, brokers: readonly string[], name: string): Promise<never> {
   const others = (await client.tubes()).map(({ name }) => name)
-  throw new CliError(`tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', brokers)}`, exitCode.notFound)
+  throw new CliError(
+    `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', brokers)}`,
+    exitCode.notFound
+  )
 }
 
 export async function peekJobs ({ cluster, config }: Session, { state, json }: JobsFlags, name: string): Promise<void> {
@@ -79,7 +87,15 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
     kicked.push({ tube: name, kicked: limit === 0 ? 0 : await client.kick(name, limit) })
   }
   if (flags.json === true) printJson(kicked)
-  else for (const { tube, kicked: count } of kicked) printLine(count === 0 ? `tube ${tube} has no buried jobs` : `${plural(count, 'buried job')} of tube ${tube} ${count === 1 ? 'is' : 'are'} ready again`)
+  else {
+    for (const { tube, kicked: count } of kicked) {
+      printLine(
+        count === 0
+          ? `tube ${tube} has no buried jobs`
+          : `${plural(count, 'buried job')} of tube ${tube} ${count === 1 ? 'is' : 'are'} ready again`
+      )
+    }
+  }
 }
 
 /** What can become of a job, by the command. */
@@ -92,24 +108,39 @@ const outcomes = {
 } as const
 
 /** @throws CliError  for those that are in another state, or not there */
-export async function finishJobs ({ cluster }: Session, flags: JobsFlags, command: keyof typeof outcomes, names: readonly string[]): Promise<void> {
+export async function finishJobs (
+  { cluster }: Session,
+  flags: JobsFlags,
+  command: keyof typeof outcomes,
+  names: readonly string[]
+): Promise<void> {
   const ids = parseJobIds(names)
   const token = parseToken(flags.token)
   if (token === 0 && (command === 'release' || command === 'touch')) {
-    throw new CliError('only the worker that has a job can do that; use --token TOKEN, as `jobs reserve --then keep` told it', exitCode.usage)
+    throw new CliError(
+      'only the worker that has a job can do that; use --token TOKEN, as `jobs reserve --then keep` told it',
+      exitCode.usage
+    )
   }
   const delayMs = flags.delay === undefined ? 0 : parseJobSpan('--delay', flags.delay)
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
   const answers: Array<{ readonly isDone: boolean }> = []
-  for (let at = 0; at < ids.length; at += batchJobsMax) answers.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs }))))
+  for (let at = 0; at < ids.length; at += batchJobsMax) {
+    answers.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs }))))
+  }
   const done = ids.filter((_id, i) => answers[i]!.isDone)
   const left = ids.filter((_id, i) => !answers[i]!.isDone)
   if (flags.json === true) printJson(ids.map((id, i) => ({ id, [past]: answers[i]!.isDone })))
   else for (const id of done) printLine(`job ${id} was ${past}`)
   if (left.length === 0) return
-  const reasons = await Promise.all(left.slice(0, reasonsMax).map(async id => reasonOf(id, await client.find(id), token)))
-  throw new CliError(`${plural(left.length, 'job')} cannot be ${past}: ${reasons.join('; ')}${left.length > reasonsMax ? '; …' : ''}`, exitCode.refused)
+  const reasons = await Promise.all(
+    left.slice(0, reasonsMax).map(async id => reasonOf(id, await client.find(id), token))
+  )
+  throw new CliError(
+    `${plural(left.length, 'job')} cannot be ${past}: ${reasons.join('; ')}${left.length > reasonsMax ? '; …' : ''}`,
+    exitCode.refused
+  )
 }
 
 const reasonsMax = 10
@@ -120,12 +151,23 @@ function reasonOf (id: number, job: SeenJob | undefined, token: number): string 
   return `a worker has job ${id}, for ${spanAsText(job.remainingMs)} at least`
 }
 
-export async function pauseTube ({ cluster, config }: Session, { json }: JobsFlags, name: string, duration: string): Promise<void> {
+export async function pauseTube (
+  { cluster, config }: Session,
+  { json }: JobsFlags,
+  name: string,
+  duration: string
+): Promise<void> {
   checkTubes([name])
   const pauseMs = parseJobSpan('duration', duration)
   const client = new JobClient(cluster)
   if (!await client.pause(name, pauseMs)) await refuseTube(client, config.brokerAddrs, name)
   if (json === true) printJson({ tube: name, pauseLeftMs: pauseMs })
   else if (pauseMs === 0) printLine(`tube ${name} is not paused`)
-  else printLine(`tube ${name} is paused until ${pauseAsText(pauseMs, systemClock.wallMs())}; end this with: ${commandLine(`jobs pause ${shellWord(name)} 0`, config.brokerAddrs)}`)
+  else {
+    printLine(
+      `tube ${name} is paused until ${pauseAsText(pauseMs, systemClock.wallMs())}; end this with: ${
+        commandLine(`jobs pause ${shellWord(name)} 0`, config.brokerAddrs)
+      }`
+    )
+  }
 }

@@ -7,36 +7,102 @@ const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await
 
 export function addJobsCommands (program: Command): void {
   const jobs = program.command('jobs').description('put jobs into tubes, do them, and see and repair what is there')
-  const add = (name: string, about: string, lines: readonly string[], run: ClientRun<JobsFlags>): Command => addClientCommand(jobs, name, about, lines, run)
+  const add = (name: string, about: string, lines: readonly string[], run: ClientRun<JobsFlags>): Command =>
+    addClientCommand(jobs, name, about, lines, run)
   /** For what a worker does with a job that it has. */
-  const byWorker = (command: Command): Command => command.option('--token <token>', 'of the reservation, as `reserve --then keep` told it')
+  const byWorker = (command: Command): Command =>
+    command.option('--token <token>', 'of the reservation, as `reserve --then keep` told it')
 
-  add('put <tube> [body]', 'put a job: a text, the lines of a file, or the lines of stdin; prints its id', ['put emails \'welcome anna\' --delay 5m', 'put photos --file photos.txt --ttr 10m', 'put reports --whole < report.json'],
-    async (session, flags, [tube, body]) => await (await import('./jobs-put-command.ts')).putJobs(session, flags, tube!, body))
+  add(
+    'put <tube> [body]',
+    'put a job: a text, the lines of a file, or the lines of stdin; prints its id',
+    [
+      "put emails 'welcome anna' --delay 5m",
+      'put photos --file photos.txt --ttr 10m',
+      'put reports --whole < report.json'
+    ],
+    async (session, flags, [tube, body]) =>
+      await (await import('./jobs-put-command.ts')).putJobs(session, flags, tube!, body)
+  )
     .option('--file <file>', 'put each line of a file as a job, without its \\n')
     .option('--whole', 'the whole file or stdin is one job, byte for byte')
     .option('--priority <n>', 'the job with the smallest number goes first (default: 1024)')
     .option('--delay <duration>', 'no worker gets the job before 90s, 30m or P1D have passed')
     .option('--ttr <duration>', 'time to run: how long a worker has for the job, before others get it (default: 60s)')
     .option('--own-id <id>', 'an id of your own: while a job of the tube has it, no other one is put')
-  add('reserve <tubes...>', 'take the next job: prints its body and deletes it', ['reserve emails', 'reserve emails newsletters --count 10 --wait-timeout 1s', 'reserve emails --then keep --json'],
-    async (session, flags, tubes) => await (await import('./jobs-reserve-command.ts')).reserveJobs(session, flags, tubes))
+  add(
+    'reserve <tubes...>',
+    'take the next job: prints its body and deletes it',
+    ['reserve emails', 'reserve emails newsletters --count 10 --wait-timeout 1s', 'reserve emails --then keep --json'],
+    async (session, flags, tubes) =>
+      await (await import('./jobs-reserve-command.ts')).reserveJobs(session, flags, tubes)
+  )
     .option('--count <n>', 'how many jobs (default: 1)')
-    .option('--wait-timeout <duration>', 'longest wait for a job; 0: take only what is ready (default: until there is one)')
+    .option(
+      '--wait-timeout <duration>',
+      'longest wait for a job; 0: take only what is ready (default: until there is one)'
+    )
     .option('--then <what>', 'what becomes of a job that is printed: delete, bury, release or keep (default: delete)')
-    .addHelpText('after', '\nWith --then keep, the job stays reserved until its time to run is over. A script that does it tells the outcome with: delete, release, bury, or touch for more time.')
-  add('stats [tube]', 'count the jobs of all tubes, or of one', ['stats', 'stats emails --json'], async (session, flags, [tube]) => await (await commands()).countJobs(session, flags, tube))
+    .addHelpText(
+      'after',
+      '\nWith --then keep, the job stays reserved until its time to run is over. A script that does it tells the outcome with: delete, release, bury, or touch for more time.'
+    )
+  add(
+    'stats [tube]',
+    'count the jobs of all tubes, or of one',
+    ['stats', 'stats emails --json'],
+    async (session, flags, [tube]) => await (await commands()).countJobs(session, flags, tube)
+  )
     .addHelpText('after', '\nWaiting counts the workers that wait for a job of the tube.')
-  add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube; they stay where they are', ['peek 17', 'peek emails', 'peek emails --state buried --count 100'], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
+  add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube; they stay where they are', [
+    'peek 17',
+    'peek emails',
+    'peek emails --state buried --count 100'
+  ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
     .option('--state <state>', 'only jobs of the tube that are ready, delayed, reserved or buried')
     .option('--count <n>', 'at most so many of each state, up to 1000 (default: 20)')
-  add('kick <tubes...>', 'make the buried jobs of tubes ready again', ['kick emails', 'kick emails --count 1', 'kick --id 17'], async (session, flags, names) => await (await commands()).kickJobs(session, flags, names))
+  add('kick <tubes...>', 'make the buried jobs of tubes ready again', [
+    'kick emails',
+    'kick emails --count 1',
+    'kick --id 17'
+  ], async (session, flags, names) => await (await commands()).kickJobs(session, flags, names))
     .option('--count <n>', 'at most so many of each tube (default: all)')
     .option('--id', 'take the names as ids of jobs, which may also be delayed ones')
-  byWorker(add('delete <ids...>', 'delete jobs', ['delete 17 18'], async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'delete', ids)))
-  byWorker(add('bury <ids...>', 'put jobs aside, so that no worker gets them until they are kicked', ['bury 17'], async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'bury', ids)))
-  byWorker(add('release <ids...>', 'give reserved jobs back to their tube', ['release 17 --token 3141592653589793 --delay 1m'], async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'release', ids)))
+  byWorker(
+    add(
+      'delete <ids...>',
+      'delete jobs',
+      ['delete 17 18'],
+      async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'delete', ids)
+    )
+  )
+  byWorker(
+    add(
+      'bury <ids...>',
+      'put jobs aside, so that no worker gets them until they are kicked',
+      ['bury 17'],
+      async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'bury', ids)
+    )
+  )
+  byWorker(
+    add(
+      'release <ids...>',
+      'give reserved jobs back to their tube',
+      ['release 17 --token 3141592653589793 --delay 1m'],
+      async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'release', ids)
+    )
+  )
     .option('--delay <duration>', 'no worker gets the job before 90s, 30m or P1D have passed')
-  byWorker(add('touch <ids...>', 'give a worker the whole time to run again', ['touch 17 --token 3141592653589793'], async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'touch', ids)))
-  add('pause <tube> <duration>', 'give out no job of a tube for a while; 0 ends the pause', ['pause emails 5m', 'pause emails 0'], async (session, flags, [tube, duration]) => await (await commands()).pauseTube(session, flags, tube!, duration!))
+  byWorker(
+    add(
+      'touch <ids...>',
+      'give a worker the whole time to run again',
+      ['touch 17 --token 3141592653589793'],
+      async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'touch', ids)
+    )
+  )
+  add('pause <tube> <duration>', 'give out no job of a tube for a while; 0 ends the pause', [
+    'pause emails 5m',
+    'pause emails 0'
+  ], async (session, flags, [tube, duration]) => await (await commands()).pauseTube(session, flags, tube!, duration!))
 }

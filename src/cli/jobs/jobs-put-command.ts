@@ -19,10 +19,19 @@ const bodyBytesMax = 16 * 2 ** 20
 const usualPriority = 1024
 const usualTtrMs = 60_000
 
-export async function putJobs ({ cluster, config }: Session, flags: JobsFlags, tube: string, text: string | undefined): Promise<void> {
+export async function putJobs (
+  { cluster, config }: Session,
+  flags: JobsFlags,
+  tube: string,
+  text: string | undefined
+): Promise<void> {
   const { file, whole = false, ownId } = flags
-  if (text !== undefined && (file !== undefined || whole)) throw new CliError('a text excludes --file and --whole', exitCode.usage)
-  if (ownId !== undefined && text === undefined && !whole) throw new CliError('--own-id is for one job; give its text, or use --whole', exitCode.usage)
+  if (text !== undefined && (file !== undefined || whole)) {
+    throw new CliError('a text excludes --file and --whole', exitCode.usage)
+  }
+  if (ownId !== undefined && text === undefined && !whole) {
+    throw new CliError('--own-id is for one job; give its text, or use --whole', exitCode.usage)
+  }
   const shape = shapeOf(tube, flags)
   const path = file === undefined ? undefined : openFile(file).path
   // Nobody should type lines for a broker that does not answer.
@@ -38,7 +47,11 @@ export async function putJobs ({ cluster, config }: Session, flags: JobsFlags, t
   /** Jobs that were stored, and those that were sent last. */
   let [count, open] = [0, 0]
   try {
-    const bodies = text !== undefined ? [[Buffer.from(text)]] : whole ? wholeOf(inputOf(path, whole, stop.signal)) : linesOf(inputOf(path, whole, stop.signal))
+    const bodies = text !== undefined
+      ? [[Buffer.from(text)]]
+      : whole
+      ? wholeOf(inputOf(path, whole, stop.signal))
+      : linesOf(inputOf(path, whole, stop.signal))
     for await (const batch of bodies) {
       open = batch.length
       const put = await client.put(batch.map(body => ({ ...shape, body })))
@@ -47,7 +60,9 @@ export async function putJobs ({ cluster, config }: Session, flags: JobsFlags, t
       for (const job of put) show(job, flags)
     }
   } catch (error) {
-    const { text, code } = stopCode === undefined ? describeFailure(error, placeOf(config)) : { text: 'stopped', code: stopCode }
+    const { text, code } = stopCode === undefined
+      ? describeFailure(error, placeOf(config))
+      : { text: 'stopped', code: stopCode }
     const isRefused = error instanceof RingMQError && !error.canRetry
     throw new CliError(`${text}; ${describeStored(count, isRefused ? 0 : open)}`, code)
   } finally {
@@ -83,7 +98,7 @@ function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSigna
   return addAbortSignal(signal, process.stdin)
 }
 
-async function * wholeOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
+async function* wholeOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of input) {
@@ -95,7 +110,7 @@ async function * wholeOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]
 }
 
 /** Someone may be typing: the lines of each chunk are on their way before the next one is read. */
-async function * linesOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
+async function* linesOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
   const splitter = new LineSplitter(bodyBytesMax)
   let isFirst = true
   for await (const chunk of input) {

@@ -16,13 +16,22 @@ const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: un
 const batchJobsMax = 100
 const newline = Buffer.from('\n')
 
-export async function reserveJobs ({ cluster, config }: Session, flags: JobsFlags, tubes: readonly string[]): Promise<void> {
+export async function reserveJobs (
+  { cluster, config }: Session,
+  flags: JobsFlags,
+  tubes: readonly string[]
+): Promise<void> {
   checkTubes(tubes)
   const { then = 'delete', waitTimeout, json = false } = flags
   if (!Object.hasOwn(outcomes, then)) refuse('--then', then, Object.keys(outcomes).join(', '))
   const to = outcomes[then as keyof typeof outcomes]
   const countMax = config.count < 0 ? 1 : config.count
-  if (to === 'ready' && countMax > 1) throw new CliError('with --then release, the same job would come again; see several jobs with: jobs peek', exitCode.usage)
+  if (to === 'ready' && countMax > 1) {
+    throw new CliError(
+      'with --then release, the same job would come again; see several jobs with: jobs peek',
+      exitCode.usage
+    )
+  }
   const waitMs = waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', waitTimeout)
 
   const stop = new AbortController()
@@ -49,7 +58,13 @@ export async function reserveJobs ({ cluster, config }: Session, flags: JobsFlag
       const isPrinted = !signal.aborted && await print(jobs, json, to === undefined ? token : undefined, signal)
       const outcome = isPrinted ? to : 'ready'
       if (outcome !== undefined) await finish(client, jobs, token, outcome)
-      else if (!json) printNote(`when this is done: ${commandLine(`jobs delete ${jobs.map(({ id }) => id).join(' ')} --token ${token}`, config.brokerAddrs)}`)
+      else if (!json) {
+        printNote(
+          `when this is done: ${
+            commandLine(`jobs delete ${jobs.map(({ id }) => id).join(' ')} --token ${token}`, config.brokerAddrs)
+          }`
+        )
+      }
       if (!isPrinted) break
       count += jobs.length
     }
@@ -57,15 +72,27 @@ export async function reserveJobs ({ cluster, config }: Session, flags: JobsFlag
     allowSignals()
   }
   if (stopCode !== undefined) throw new CliError('stopped', stopCode)
-  if (!hasCome && countMax > 0) throw new CliError(waitMs === 0 ? 'no job is ready' : `no job was ready within ${spanAsText(waitMs)}`, exitCode.timedOut)
+  if (!hasCome && countMax > 0) {
+    throw new CliError(
+      waitMs === 0 ? 'no job is ready' : `no job was ready within ${spanAsText(waitMs)}`,
+      exitCode.timedOut
+    )
+  }
 }
 
 /** From 1 to 2^53 - 1. */
 const newToken = (): number => Math.max(1, uint53(cryptoChance))
 
 /** @returns false: the output is closed, or the command is to stop before somebody has read it */
-async function print (jobs: readonly ClaimedJob[], isJson: boolean, token: number | undefined, signal: AbortSignal): Promise<boolean> {
-  const bytes = Buffer.concat(jobs.flatMap(job => [isJson ? Buffer.from(JSON.stringify({ ...jobAsJson(job), token })) : job.body, newline]))
+async function print (
+  jobs: readonly ClaimedJob[],
+  isJson: boolean,
+  token: number | undefined,
+  signal: AbortSignal
+): Promise<boolean> {
+  const bytes = Buffer.concat(
+    jobs.flatMap(job => [isJson ? Buffer.from(JSON.stringify({ ...jobAsJson(job), token })) : job.body, newline])
+  )
   return await new Promise(resolve => {
     const stopped = (): void => resolve(false)
     signal.addEventListener('abort', stopped)
@@ -76,8 +103,18 @@ async function print (jobs: readonly ClaimedJob[], isJson: boolean, token: numbe
   })
 }
 
-async function finish (client: JobClient, jobs: readonly ClaimedJob[], token: number, to: 'deleted' | 'buried' | 'ready'): Promise<void> {
+async function finish (
+  client: JobClient,
+  jobs: readonly ClaimedJob[],
+  token: number,
+  to: 'deleted' | 'buried' | 'ready'
+): Promise<void> {
   const answers = await client.finish(jobs.map(({ id }) => ({ id, token, to })))
   const late = jobs.filter((_job, i) => !answers[i]!.isDone).map(({ id }) => id)
-  if (late.length > 0) throw new CliError(`the time to run was over before the output was read; other workers can get the same jobs: ${late.join(' ')}`, exitCode.timedOut)
+  if (late.length > 0) {
+    throw new CliError(
+      `the time to run was over before the output was read; other workers can get the same jobs: ${late.join(' ')}`,
+      exitCode.timedOut
+    )
+  }
 }

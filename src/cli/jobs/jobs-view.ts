@@ -13,31 +13,67 @@ const bodyBeginning = /^[^]{0,60}/u
 export function tubesAsText (tubes: readonly TubeCounts[], nowMs: number): string {
   const table = new Table(['tube', 'ready', 'delayed', 'reserved', 'buried', 'waiting', 'paused until'])
   for (const { name, ready, delayed, reserved, buried, waiting, pauseLeftMs } of tubes) {
-    table.push([name, ready, delayed, reserved, buried, waiting, pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs)])
+    table.push([
+      name,
+      ready,
+      delayed,
+      reserved,
+      buried,
+      waiting,
+      pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs)
+    ])
   }
   return table.toString()
 }
 
-export const tubeAsJson = ({ name, ready, delayed, reserved, buried, waiting, pauseLeftMs }: TubeCounts): object =>
-  ({ tube: name, ready, delayed, reserved, buried, waiting, pauseLeftMs })
+export const tubeAsJson = ({ name, ready, delayed, reserved, buried, waiting, pauseLeftMs }: TubeCounts): object => ({
+  tube: name,
+  ready,
+  delayed,
+  reserved,
+  buried,
+  waiting,
+  pauseLeftMs
+})
 
 /** When a pause ends, and how long that is from now. */
-export const pauseAsText = (leftMs: number, nowMs: number): string => `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
+export const pauseAsText = (leftMs: number, nowMs: number): string =>
+  `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
 
 export function jobsAsText (jobs: readonly SeenJob[], nowMs: number): string {
   const table = new Table(['id', 'state', 'age', 'attempts', 'priority', 'size', 'body'])
-  for (const job of jobs) table.push([job.id, stateAsText(job), ageAsText(job, nowMs), job.attempts, job.priority, formatBytes(job.body.length), bodyAsText(job.body)])
+  for (const job of jobs) {
+    table.push([
+      job.id,
+      stateAsText(job),
+      ageAsText(job, nowMs),
+      job.attempts,
+      job.priority,
+      formatBytes(job.body.length),
+      bodyAsText(job.body)
+    ])
+  }
   return table.toString()
 }
 
 /** Returns a line with what is known of the job, and its whole body if that is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
   const { id, tube, priority, ttrMs, attempts, body } = job
-  const facts = [`job ${id}`, `tube ${tube}`, stateAsText(job), `put ${ageAsText(job, nowMs)} ago`, plural(attempts, 'attempt'), `priority ${priority}`, `time to run ${spanAsText(ttrMs)}`, formatBytes(body.length)]
+  const facts = [
+    `job ${id}`,
+    `tube ${tube}`,
+    stateAsText(job),
+    `put ${ageAsText(job, nowMs)} ago`,
+    plural(attempts, 'attempt'),
+    `priority ${priority}`,
+    `time to run ${spanAsText(ttrMs)}`,
+    formatBytes(body.length)
+  ]
   return [facts.join('  '), ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']]
 }
 
-const linesOf = (body: Uint8Array): string[] => body.length === 0 ? [] : bufferOf(body).toString().replace(/\n$/, '').split('\n').map(line => `  ${line}`)
+const linesOf = (body: Uint8Array): string[] =>
+  body.length === 0 ? [] : bufferOf(body).toString().replace(/\n$/, '').split('\n').map(line => `  ${line}`)
 
 function stateAsText ({ state, remainingMs }: SeenJob): string {
   if (state === 'delayed') return `delayed for ${spanAsText(remainingMs)}`
@@ -60,7 +96,13 @@ export function seenAsJson (job: SeenJob): object {
 }
 
 /** A body that is UTF-8 is shown as text, another one in base64 as `bodyBase64`. */
-export const jobAsJson = ({ id, tube, priority, ttrMs, attempts, body }: ClaimedJob): object =>
-  ({ id, tube, priority, ttrMs, attempts, ...bytesAsJson('body', body) })
+export const jobAsJson = ({ id, tube, priority, ttrMs, attempts, body }: ClaimedJob): object => ({
+  id,
+  tube,
+  priority,
+  ttrMs,
+  attempts,
+  ...bytesAsJson('body', body)
+})
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

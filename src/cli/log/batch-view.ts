@@ -3,7 +3,19 @@ import { Codec } from '../../record/compression.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { controlTypeOf } from '../../record/hidden-batch.ts'
 import {
-  baseOffsetOf, baseSequenceOf, batchBytesOf, codecOf, hasProducer, isControl, isTransactional, leaderEpochOf, maxTimestampOf, nextOffsetOf, producerEpochOf, producerIdOf, recordCountOf
+  baseOffsetOf,
+  baseSequenceOf,
+  batchBytesOf,
+  codecOf,
+  hasProducer,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  producerEpochOf,
+  producerIdOf,
+  recordCountOf
 } from '../../record/record-batch.ts'
 import { plural } from '../terminal/table.ts'
 
@@ -53,11 +65,16 @@ export function shapeOf (bytes: Uint8Array, at: number, position: number): Batch
     timestamp: timestamp < 0 ? null : timestamp,
     codec: codecs.get(codecOf(bytes, at)) ?? `codec-${codecOf(bytes, at)}`,
     transactional: isTransactional(bytes, at),
-    producer: hasProducer(bytes, at) ? { id: producerIdOf(bytes, at), epoch: producerEpochOf(bytes, at), sequence: baseSequenceOf(bytes, at) } : null
+    producer: hasProducer(bytes, at)
+      ? { id: producerIdOf(bytes, at), epoch: producerEpochOf(bytes, at), sequence: baseSequenceOf(bytes, at) }
+      : null
   }
 }
 
-export function shapeAsText ({ position, bytes, firstOffset, lastOffset, term, kind, recordCount, timestamp, codec, transactional, producer }: BatchShape): string {
+export function shapeAsText (
+  { position, bytes, firstOffset, lastOffset, term, kind, recordCount, timestamp, codec, transactional, producer }:
+    BatchShape
+): string {
   return [
     (firstOffset === lastOffset ? String(firstOffset) : `${firstOffset}-${lastOffset}`).padEnd(15),
     timeAsText(timestamp).padEnd(24),
@@ -65,12 +82,22 @@ export function shapeAsText ({ position, bytes, firstOffset, lastOffset, term, k
     `${bytes} B at ${position}`.padEnd(20),
     `term ${term}`,
     ...codec === 'none' ? [] : [codec],
-    ...producer === null ? [] : [`producer ${producer.id} epoch ${producer.epoch}${producer.sequence < 0 ? '' : ` sequence ${producer.sequence}`}`],
+    ...producer === null
+      ? []
+      : [
+        `producer ${producer.id} epoch ${producer.epoch}${
+          producer.sequence < 0 ? '' : ` sequence ${producer.sequence}`
+        }`
+      ],
     ...transactional && kind === 'messages' ? ['transactional'] : []
   ].join('  ')
 }
 
 /** Damaged headers may hold any number. */
 export function timeAsText (timestamp: number | null): string {
-  return timestamp === null ? '-' : Math.abs(timestamp) <= 8.64e15 ? new Date(timestamp).toISOString() : String(timestamp)
+  return timestamp === null
+    ? '-'
+    : Math.abs(timestamp) <= 8.64e15
+    ? new Date(timestamp).toISOString()
+    : String(timestamp)
 }

@@ -28,14 +28,20 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
     }
     report.begin(file)
     if (end !== undefined && end !== base) report.damage(`offsets ${end} to ${base - 1} are missing before this file`)
-    if (durable?.segmentBase === base && file.size < durable.segmentSize) report.damage(`the file has ${file.size} bytes, but had ${durable.segmentSize}`)
+    if (durable?.segmentBase === base && file.size < durable.segmentSize) {
+      report.damage(`the file has ${file.size} bytes, but had ${durable.segmentSize}`)
+    }
     end = await walkSegment(disk, file, report)
     if (isStdoutClosed()) return
   }
-  if (chosen === bases && durable !== undefined && durable.segmentBase > bases.at(-1)!) report.damage(`the file that begins with offset ${durable.segmentBase} is missing`)
+  if (chosen === bases && durable !== undefined && durable.segmentBase > bases.at(-1)!) {
+    report.damage(`the file that begins with offset ${durable.segmentBase} is missing`)
+  }
   await report.flush()
   say(flags, report.summary)
-  if (report.damages > 0) throw new CliError(`${path} is damaged in ${plural(report.damages, 'place')}`, exitCode.damaged)
+  if (report.damages > 0) {
+    throw new CliError(`${path} is damaged in ${plural(report.damages, 'place')}`, exitCode.damaged)
+  }
 }
 
 interface Segments {
@@ -60,15 +66,33 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   if (status.isDirectory()) {
     if (bases.length > 0) return { directory, durable, bases, chosen: bases }
     const [partition] = names.includes('topics') ? await disk.list(join(path, 'topics')) : []
-    throw new CliError(`${path} has no segments; name the folder of a partition${partition === undefined ? '' : `, such as ${join(path, 'topics', partition)}`}`, exitCode.usage)
+    throw new CliError(
+      `${path} has no segments; name the folder of a partition${
+        partition === undefined ? '' : `, such as ${join(path, 'topics', partition)}`
+      }`,
+      exitCode.usage
+    )
   }
   const base = offsetOfName(basename(path), 'log')
-  if (base === undefined) throw new CliError(`${path} is no segment; its name is its first offset with 20 digits, such as ${basename(segmentPath('', 0, 'log'))}`, exitCode.usage)
+  if (base === undefined) {
+    throw new CliError(
+      `${path} is no segment; its name is its first offset with 20 digits, such as ${
+        basename(segmentPath('', 0, 'log'))
+      }`,
+      exitCode.usage
+    )
+  }
   return { directory, durable, bases, chosen: [base] }
 }
 
 /** Undefined: retention has deleted it since. */
-async function fileOf (disk: Disk, directory: string, base: number, durable: LogPoint | undefined, newest: number): Promise<SegmentFile | undefined> {
+async function fileOf (
+  disk: Disk,
+  directory: string,
+  base: number,
+  durable: LogPoint | undefined,
+  newest: number
+): Promise<SegmentFile | undefined> {
   const path = segmentPath(directory, base, 'log')
   const status = await disk.stat(path)
   if (status === undefined) return undefined

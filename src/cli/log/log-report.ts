@@ -26,9 +26,13 @@ export class LogReport implements BatchVisitor {
     this.#records = records
   }
 
-  get isFull (): boolean { return this.#output.isFull }
+  get isFull (): boolean {
+    return this.#output.isFull
+  }
   get summary (): string {
-    return `${plural(this.#batches, 'batch', 'batches')}${this.#batches === 0 ? '' : `, offsets ${this.#firstOffset} to ${this.#lastOffset}`}`
+    return `${plural(this.#batches, 'batch', 'batches')}${
+      this.#batches === 0 ? '' : `, offsets ${this.#firstOffset} to ${this.#lastOffset}`
+    }`
   }
 
   begin ({ path, size }: SegmentFile): void {
@@ -40,8 +44,9 @@ export class LogReport implements BatchVisitor {
     const shape = shapeOf(bytes, at, position)
     const batch = bytes.subarray(at, at + shape.bytes)
     const records = fault === undefined ? this.#records : undefined
-    if (this.#isJson) this.#print(JSON.stringify({ file: this.#file, ...shape, records: records?.recordsAsJson(batch) }))
-    else this.#print([`  ${shapeAsText(shape)}`, ...records?.recordLines(batch) ?? []].join('\n'))
+    if (this.#isJson) {
+      this.#print(JSON.stringify({ file: this.#file, ...shape, records: records?.recordsAsJson(batch) }))
+    } else this.#print([`  ${shapeAsText(shape)}`, ...records?.recordLines(batch) ?? []].join('\n'))
     if (fault !== undefined) return this.damage(fault, position)
     if (this.#batches++ === 0) this.#firstOffset = shape.firstOffset
     this.#lastOffset = shape.lastOffset
@@ -49,13 +54,23 @@ export class LogReport implements BatchVisitor {
 
   unreadable (position: number, reason: string, isDamage: boolean): void {
     if (isDamage) this.damage(reason, position)
-    else this.#print(this.#isJson ? JSON.stringify({ file: this.#file, position, note: reason }) : `  note: at ${position}: ${reason}`)
+    else {
+      this.#print(
+        this.#isJson
+          ? JSON.stringify({ file: this.#file, position, note: reason })
+          : `  note: at ${position}: ${reason}`
+      )
+    }
   }
 
   /** @param position  in the file; left out: it is about the file as a whole */
   damage (reason: string, position?: number): void {
     this.damages++
-    this.#print(this.#isJson ? JSON.stringify({ file: this.#file, position, damage: reason }) : `  DAMAGED${position === undefined ? '' : ` at ${position}`}: ${reason}`)
+    this.#print(
+      this.#isJson
+        ? JSON.stringify({ file: this.#file, position, damage: reason })
+        : `  DAMAGED${position === undefined ? '' : ` at ${position}`}: ${reason}`
+    )
   }
 
   async flush (): Promise<boolean> {

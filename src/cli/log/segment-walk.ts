@@ -16,20 +16,24 @@ export interface SegmentFile {
 
 export interface BatchVisitor {
   /** @param fault  what is wrong with the batch, if anything is; the bytes are valid during the call */
-  batch (bytes: Uint8Array, at: number, position: number, fault: string | undefined): void
+  batch(bytes: Uint8Array, at: number, position: number, fault: string | undefined): void
   /** Nothing can be read from this position on. */
-  unreadable (position: number, reason: string, isDamage: boolean): void
+  unreadable(position: number, reason: string, isDamage: boolean): void
   /** The next batch waits until {@link flush} is done. */
   readonly isFull: boolean
   /** @returns false  to stop */
-  flush (): Promise<boolean>
+  flush(): Promise<boolean>
 }
 
 /** What looks damaged may be a write that is under way: it is looked at again after this time. */
 const writeMs = 100
 
 /** Returns the offset after the last batch; undefined if damage hides it. */
-export async function walkSegment (disk: Disk, { path, base, size, openFrom }: SegmentFile, visitor: BatchVisitor): Promise<number | undefined> {
+export async function walkSegment (
+  disk: Disk,
+  { path, base, size, openFrom }: SegmentFile,
+  visitor: BatchVisitor
+): Promise<number | undefined> {
   let position = 0
   let expected: number | undefined = base
   /** Looked wrong before the last pause. */
@@ -50,7 +54,13 @@ export async function walkSegment (disk: Disk, { path, base, size, openFrom }: S
     if (position > start) continue
 
     const next = await scanFile(disk, {
-      path, fromPosition: position, fromOffset: (expected ?? base) as Offset, toPosition: size, stopPosition: position + 1, indexIntervalBytes: Infinity, proofDistance: 1
+      path,
+      fromPosition: position,
+      fromOffset: (expected ?? base) as Offset,
+      toPosition: size,
+      stopPosition: position + 1,
+      indexIntervalBytes: Infinity,
+      proofDistance: 1
     })
     // Zeros that were written ahead.
     if (!next.fault && next.endPosition === position) return expected
@@ -62,7 +72,11 @@ export async function walkSegment (disk: Disk, { path, base, size, openFrom }: S
       return expected
     } else if (faulty !== position) faulty = position
     else {
-      visitor.unreadable(position, next.batchAfterFault ? 'no batch begins here, but others follow' : 'no batch begins here', true)
+      visitor.unreadable(
+        position,
+        next.batchAfterFault ? 'no batch begins here, but others follow' : 'no batch begins here',
+        true
+      )
       return undefined
     }
   }
@@ -74,5 +88,7 @@ function faultOf (bytes: Uint8Array, at: number, expected: number | undefined): 
   if (fault !== BatchFault.none) return fault === BatchFault.crc ? 'the checksum is wrong' : 'the header is wrong'
   const base = baseOffsetOf(bytes, at)
   if (expected === undefined || base === expected) return undefined
-  return base < expected ? `offset ${expected} is expected here` : `offsets ${expected} to ${base - 1} are missing before it`
+  return base < expected
+    ? `offset ${expected} is expected here`
+    : `offsets ${expected} to ${base - 1} are missing before it`
 }

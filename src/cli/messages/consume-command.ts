@@ -35,13 +35,25 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   let heldCount = 0
   try {
     if (countMax === 0) return
-    for await (const fetched of readBatches(cluster, name, positions, stop.signal, { growthMs: flags.follow === true && grows ? growthMs : undefined, isolation })) {
+    for await (const fetched of readBatches(cluster, name, positions, stop.signal, {
+      growthMs: flags.follow === true && grows ? growthMs : undefined,
+      isolation
+    })) {
       const onDamage = ({ first, last, reason }: DamagedBatch): void => {
-        printNote(`passed over what partition ${fetched.partition} holds at offsets ${first} to ${last}, which cannot be read: ${reason}`)
+        printNote(
+          `passed over what partition ${fetched.partition} holds at offsets ${first} to ${last}, which cannot be read: ${reason}`
+        )
       }
       for (const message of messagesIn(fetched, onDamage)) {
         if (!isWanted(message)) continue
-        output.write(flags.json === true ? [Buffer.from(JSON.stringify({ topic: name, partition: fetched.partition, ...messageAsJson(message) })), newline] : [message.value ?? Buffer.alloc(0), newline])
+        output.write(
+          flags.json === true
+            ? [
+              Buffer.from(JSON.stringify({ topic: name, partition: fetched.partition, ...messageAsJson(message) })),
+              newline
+            ]
+            : [message.value ?? Buffer.alloc(0), newline]
+        )
         if (output.isFull) await output.flush()
         if (++count >= countMax || isStdoutClosed()) stop.abort()
         if (stop.signal.aborted) break
@@ -56,8 +68,17 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     allowSignals()
   }
   logger?.info({ topic: name, messages: count }, 'messages consumed')
-  if (heldCount > 0) printNote(`note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${commandLine(`transactions list --topic ${name}`, config.brokerAddrs)}`)
-  else if (count === 0 && flags.follow !== true && process.stderr.isTTY) printNote(`no messages in ${name} from there on; see ${commandLine(`describe-topic --topic ${name}`, config.brokerAddrs)}`)
+  if (heldCount > 0) {
+    printNote(
+      `note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${
+        commandLine(`transactions list --topic ${name}`, config.brokerAddrs)
+      }`
+    )
+  } else if (count === 0 && flags.follow !== true && process.stderr.isTTY) {
+    printNote(
+      `no messages in ${name} from there on; see ${commandLine(`describe-topic --topic ${name}`, config.brokerAddrs)}`
+    )
+  }
 }
 
 /** Partitions in which the reading has ended at an open transaction. */
@@ -67,7 +88,9 @@ async function countHeld (cluster: Cluster, name: string, positions: readonly Re
     // In this order, messages that arrive in between do not look as if they were held up.
     const { topic, offsets } = await cluster.topicWithOffsets(name, () => partitions)
     const stableEnds = await cluster.offsetsAt(topic, partitions, -1, 'read-committed')
-    return positions.filter(({ partition, end }) => end === stableEnds.get(partition) && end < offsets.get(partition)!.end).length
+    return positions.filter(({ partition, end }) =>
+      end === stableEnds.get(partition) && end < offsets.get(partition)!.end
+    ).length
   } catch (error) {
     if (error instanceof RingMQError) return 0 // the messages are printed: the command does not fail for a hint
     throw error

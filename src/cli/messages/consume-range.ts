@@ -27,32 +27,59 @@ export interface ConsumeRange {
 }
 
 /** @throws CliError  for flags that are wrong, or do not go together */
-export async function findRange ({ config, cluster }: Session, flags: ConsumeFlags, signal: AbortSignal): Promise<ConsumeRange> {
+export async function findRange (
+  { config, cluster }: Session,
+  flags: ConsumeFlags,
+  signal: AbortSignal
+): Promise<ConsumeRange> {
   const { from, until, follow = false } = flags
   const name = requireTopic(config)
   const isolation = parseIsolation(flags)
-  if (from !== undefined && flags.offset !== undefined) throw new CliError('--from and --offset exclude each other', exitCode.usage)
+  if (from !== undefined && flags.offset !== undefined) {
+    throw new CliError('--from and --offset exclude each other', exitCode.usage)
+  }
   if (until !== undefined && follow) throw new CliError('--until and --follow exclude each other', exitCode.usage)
   const place = from === undefined ? undefined : parsePlace('--from', from)
   const untilMs = until === undefined ? undefined : Math.max(0, parseMoment('--until', until))
   const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
-  const isWanted = key === undefined ? () => true : (message: ReceivedMessage) => message.key !== null && key.equals(message.key)
+  const isWanted = key === undefined
+    ? () => true
+    : (message: ReceivedMessage) => message.key !== null && key.equals(message.key)
 
   // A key has its place, unless the user says where to look.
   const isPlaced = key !== undefined && flags.partition === undefined && config.partition < 0
   const ofGroup = isPlaced ? await partitionOfGroup(cluster, name, flags.key!) : []
-  const found = await cluster.topicWithOffsets(name, topic => isPlaced ? [...new Set([keyPartition(key, topic.partitions.length), ...ofGroup])] : chosenPartitions(topic, config.partition), isolation)
+  const found = await cluster.topicWithOffsets(
+    name,
+    topic =>
+      isPlaced
+        ? [...new Set([keyPartition(key, topic.partitions.length), ...ofGroup])]
+        : chosenPartitions(topic, config.partition),
+    isolation
+  )
   const isEvery = found.offsets.size === found.topic.partitions.length
-  if (isPlaced && !isEvery) printNote(`note: reads only partition ${[...found.offsets.keys()].join(' and ')}, where most clients put this key; --partition -1 reads all`)
+  if (isPlaced && !isEvery) {
+    printNote(
+      `note: reads only partition ${
+        [...found.offsets.keys()].join(' and ')
+      }, where most clients put this key; --partition -1 reads all`
+    )
+  }
   const ranges = untilMs === undefined ? found.offsets : await cutAt(cluster, name, found.offsets, untilMs)
   const starts = place?.kind === 'time'
     ? await offsetsFrom(cluster, name, ranges, place.ms)
     : place?.kind === 'newest'
-      ? await newestStarts(cluster, name, ranges, { count: place.count, isWanted, isolation, signal })
-      : new Map(Array.from(found.offsets, ([partition, range]) => [partition, startOf(partition, from ?? config.offset, range)]))
+    ? await newestStarts(cluster, name, ranges, { count: place.count, isWanted, isolation, signal })
+    : new Map(
+      Array.from(found.offsets, ([partition, range]) => [partition, startOf(partition, from ?? config.offset, range)])
+    )
   return {
     topic: name,
-    positions: Array.from(ranges, ([partition, { end }]) => ({ partition, offset: starts.get(partition)!, end: follow ? Infinity : end })),
+    positions: Array.from(ranges, ([partition, { end }]) => ({
+      partition,
+      offset: starts.get(partition)!,
+      end: follow ? Infinity : end
+    })),
     grows: isEvery && config.partition < 0,
     isolation,
     isWanted
@@ -64,7 +91,9 @@ function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolat
   // Kafka's own settings have an underscore.
   const level = isolation.replace('_', '-')
   if (!Object.hasOwn(isolationLevels, level)) refuse('--isolation', isolation, Object.keys(isolationLevels).join(', '))
-  if (committed && level !== 'read-committed') throw new CliError(`--committed and --isolation ${isolation} exclude each other`, exitCode.usage)
+  if (committed && level !== 'read-committed') {
+    throw new CliError(`--committed and --isolation ${isolation} exclude each other`, exitCode.usage)
+  }
   return level as Isolation
 }
 
@@ -80,7 +109,12 @@ async function partitionOfGroup (cluster: Cluster, topic: string, name: string):
 }
 
 /** The ranges up to the first message that came at a time or later. */
-async function cutAt (cluster: Cluster, topic: string, ranges: ReadonlyMap<number, OffsetRange>, ms: number): Promise<Map<number, OffsetRange>> {
+async function cutAt (
+  cluster: Cluster,
+  topic: string,
+  ranges: ReadonlyMap<number, OffsetRange>,
+  ms: number
+): Promise<Map<number, OffsetRange>> {
   const ends = await offsetsFrom(cluster, topic, ranges, ms)
   return new Map(Array.from(ranges, ([partition, { start }]) => [partition, { start, end: ends.get(partition)! }]))
 }
@@ -90,6 +124,11 @@ function startOf (partition: number, text: string, { start, end }: OffsetRange):
   if (text === 'latest') return end
   if (!/^\d{1,15}$/.test(text)) refuse('--offset', text, 'a number from 0, earliest, latest')
   const offset = Number(text)
-  if (offset < start || offset > end) throw new CliError(`partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --offset earliest or latest`, exitCode.notFound)
+  if (offset < start || offset > end) {
+    throw new CliError(
+      `partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --offset earliest or latest`,
+      exitCode.notFound
+    )
+  }
   return offset
 }

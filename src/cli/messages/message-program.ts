@@ -5,31 +5,58 @@ import type { ConsumeFlags } from './consume-range.ts'
 import { examples } from '../help.ts'
 
 export function addMessageCommands (program: Command): void {
-  const add = (name: string, about: string, uses: readonly string[]): Command => addClientFlags(program.command(name).description(about), uses)
+  const add = (name: string, about: string, uses: readonly string[]): Command =>
+    addClientFlags(program.command(name).description(about), uses)
 
-  add('produce', 'write messages: a text, the lines of a file, or the lines of stdin', ['topic', 'partition', 'message', 'count'])
+  add('produce', 'write messages: a text, the lines of a file, or the lines of stdin', [
+    'topic',
+    'partition',
+    'message',
+    'count'
+  ])
     .option('--file <file>', 'write each line of a file as a message, without its \\n')
     .option('--key <text>', 'key of every message: all go to the same partition')
     .option('--compression <codec>', 'none, gzip, snappy, lz4 or zstd (default: none)')
     .option('--acks <who>', 'who must have a batch before it counts: all, 1 or 0 (default: all)')
-    .addHelpText('after', examples('produce --topic demo --message \'hello\' --count 5', 'produce --topic demo --file app.log --compression zstd', 'produce --topic demo < app.log') +
-      '\nOrder is kept within a partition. Without --partition and --key, batches go to one partition after the other.')
+    .addHelpText(
+      'after',
+      examples(
+        "produce --topic demo --message 'hello' --count 5",
+        'produce --topic demo --file app.log --compression zstd',
+        'produce --topic demo < app.log'
+      ) +
+        '\nOrder is kept within a partition. Without --partition and --key, batches go to one partition after the other.'
+    )
     .action(async (flags: ClientFlags) => {
       const { produce } = await import('./produce-command.ts')
       await withSession('produce', flags, async session => await produce(session, flags))
     })
 
   add('consume', 'read messages, one a line', ['topic', 'partition', 'offset', 'count'])
-    .option('--from <start>', 'begin at a time such as 2026-12-31T18:00:00Z, at earliest, latest or an offset, or with -10 at the last ten messages')
+    .option(
+      '--from <start>',
+      'begin at a time such as 2026-12-31T18:00:00Z, at earliest, latest or an offset, or with -10 at the last ten messages'
+    )
     .option('--until <time>', 'end at the first message from this time on')
     .option('--key <text>', 'only messages with this key')
     .option('--follow', 'go on as messages arrive, until Ctrl-C')
-    .option('--isolation <level>', 'read-committed: only messages whose transactions are committed, up to the first one that is still open (default: read-uncommitted)')
+    .option(
+      '--isolation <level>',
+      'read-committed: only messages whose transactions are committed, up to the first one that is still open (default: read-uncommitted)'
+    )
     .option('--committed', 'the same as --isolation read-committed')
     .option('--json', 'one JSON object a line, with partition, offset, timestamp, key and headers')
-    .addHelpText('after', examples('consume --topic demo', 'consume --topic demo --from -10 --follow', 'consume --topic demo --from 2026-01-01 --key order-17 --json', 'consume --topic demo --partition 0 --offset 100 --count 50') +
-      '\nEach message is printed as its bytes and \\n: a file of lines that was produced comes back byte for byte; one whose last line lacks its \\n gains it.' +
-      '\n--key reads only the partitions that RingMQ and Kafka\'s Java client choose for the key. Others, such as kcat, may choose another one: --partition -1 reads all.')
+    .addHelpText(
+      'after',
+      examples(
+        'consume --topic demo',
+        'consume --topic demo --from -10 --follow',
+        'consume --topic demo --from 2026-01-01 --key order-17 --json',
+        'consume --topic demo --partition 0 --offset 100 --count 50'
+      ) +
+        '\nEach message is printed as its bytes and \\n: a file of lines that was produced comes back byte for byte; one whose last line lacks its \\n gains it.' +
+        "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. Others, such as kcat, may choose another one: --partition -1 reads all."
+    )
     .action(async (flags: ConsumeFlags) => {
       const { consume } = await import('./consume-command.ts')
       await withSession('consume', flags, async session => await consume(session, flags))

@@ -2,7 +2,10 @@
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { messagesIn, readBatches, type ReadOptions, type ReceivedMessage } from '../../client/reader/topic-reader.ts'
 
-interface Found { readonly offset: number, readonly timestamp: number }
+interface Found {
+  readonly offset: number
+  readonly timestamp: number
+}
 
 export interface NewestOptions extends ReadOptions {
   readonly count: number
@@ -17,18 +20,27 @@ const growth = 8
  * Returns for each partition from where on it holds its part of the `count` newest messages of all together; its end if it has none.
  * Reads from the end backwards, each offset once, and remembers at most `count` messages of each partition by their offsets.
  */
-export async function newestStarts (cluster: Cluster, topic: string, ranges: ReadonlyMap<number, OffsetRange>, { count, isWanted, signal, isolation }: NewestOptions): Promise<Map<number, number>> {
+export async function newestStarts (
+  cluster: Cluster,
+  topic: string,
+  ranges: ReadonlyMap<number, OffsetRange>,
+  { count, isWanted, signal, isolation }: NewestOptions
+): Promise<Map<number, number>> {
   const found = new Map<number, Found[]>(Array.from(ranges.keys(), partition => [partition, []]))
   const unread = new Map(ranges)
-  for (let span = Math.max(count, 1); ; span *= growth) {
-    const pieces = [...unread].filter(([partition, { start, end }]) => start < end && found.get(partition)!.length < count)
+  for (let span = Math.max(count, 1);; span *= growth) {
+    const pieces = [...unread].filter(([partition, { start, end }]) =>
+      start < end && found.get(partition)!.length < count
+    )
       .map(([partition, { start, end }]) => ({ partition, offset: Math.max(start, end - span), end }))
     if (pieces.length === 0) break
     const older = new Map<number, Found[]>(pieces.map(({ partition }) => [partition, []]))
     for await (const fetched of readBatches(cluster, topic, pieces, signal, { isolation })) {
       const messages = older.get(fetched.partition)!
       // What is damaged is told when it is read again.
-      for (const message of messagesIn(fetched, () => {})) if (isWanted(message)) messages.push({ offset: message.offset, timestamp: message.timestamp })
+      for (const message of messagesIn(fetched, () => {})) {
+        if (isWanted(message)) messages.push({ offset: message.offset, timestamp: message.timestamp })
+      }
       messages.splice(0, messages.length - count)
     }
     for (const { partition, offset } of pieces) {
@@ -42,7 +54,9 @@ export async function newestStarts (cluster: Cluster, topic: string, ranges: Rea
     let youngest: readonly [partition: number, timestamp: number] | undefined
     for (const [partition, messages] of found) {
       const timestamp = messages.at(-1)?.timestamp
-      if (timestamp !== undefined && (youngest === undefined || timestamp > youngest[1])) youngest = [partition, timestamp]
+      if (timestamp !== undefined && (youngest === undefined || timestamp > youngest[1])) {
+        youngest = [partition, timestamp]
+      }
     }
     if (youngest === undefined) break
     starts.set(youngest[0], found.get(youngest[0])!.pop()!.offset)

@@ -6,15 +6,16 @@ import { CliError, exitCode } from '../failure.ts'
 import { parseMoment, refuse } from '../terminal/times.ts'
 
 export type Place =
-  | { readonly kind: 'earliest' | 'latest' }
-  | { readonly kind: 'offset', readonly offset: number }
+  { readonly kind: 'earliest' | 'latest' } |
+  { readonly kind: 'offset', readonly offset: number } |
   /** Milliseconds since 1970. */
-  | { readonly kind: 'time', readonly ms: number }
+  { readonly kind: 'time', readonly ms: number } |
   /** So many messages before the end. */
-  | { readonly kind: 'newest', readonly count: number }
+  { readonly kind: 'newest', readonly count: number }
 
 const newestMax = 10_000
-const anyPlace = `earliest, latest, an offset, a time such as 2026-12-31T18:00:00Z, or -10 for the last ten messages (at most ${newestMax})`
+const anyPlace =
+  `earliest, latest, an offset, a time such as 2026-12-31T18:00:00Z, or -10 for the last ten messages (at most ${newestMax})`
 
 /**
  * @param allowed  what the flag may be, where that is not all of these
@@ -25,20 +26,35 @@ export function parsePlace (flag: string, text: string, allowed = anyPlace): Pla
   if (/^\d{1,15}$/.test(text)) return { kind: 'offset', offset: Number(text) }
   const count = /^-\d{1,5}$/.test(text) ? -Number(text) : undefined
   if (count !== undefined && count <= newestMax) return { kind: 'newest', count }
-  return count === undefined ? { kind: 'time', ms: Math.max(0, parseMoment(flag, text, allowed)) } : refuse(flag, text, allowed)
+  return count === undefined
+    ? { kind: 'time', ms: Math.max(0, parseMoment(flag, text, allowed)) }
+    : refuse(flag, text, allowed)
 }
 
 /** The one that the user has named, or all for -1. @throws CliError */
 export function chosenPartitions (topic: TopicInfo, partition: number): number[] {
   if (partition < 0) return topic.partitions.map(({ index }) => index)
-  if (partition >= topic.partitions.length) throw new CliError(`topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${partition}`, exitCode.notFound)
+  if (partition >= topic.partitions.length) {
+    throw new CliError(
+      `topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${partition}`,
+      exitCode.notFound
+    )
+  }
   return [partition]
 }
 
 /** The first offset in each partition whose message came at a time or later; the end where there is none. */
-export async function offsetsFrom (cluster: Cluster, topic: string, ranges: ReadonlyMap<number, OffsetRange>, ms: number): Promise<Map<number, number>> {
-  const found = await retrying(cluster.timeoutMs, async () => await cluster.offsetsAt((await cluster.topics([topic]))[0]!, [...ranges.keys()], ms),
-    error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+export async function offsetsFrom (
+  cluster: Cluster,
+  topic: string,
+  ranges: ReadonlyMap<number, OffsetRange>,
+  ms: number
+): Promise<Map<number, number>> {
+  const found = await retrying(
+    cluster.timeoutMs,
+    async () => await cluster.offsetsAt((await cluster.topics([topic]))[0]!, [...ranges.keys()], ms),
+    error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION'
+  )
   return new Map(Array.from(ranges, ([partition, { start, end }]) => {
     const offset = found.get(partition) ?? -1
     return [partition, offset < 0 ? end : Math.min(Math.max(offset, start), end)]

@@ -4,12 +4,19 @@ import { Codec } from '../../record/compression.ts'
 import { CliError, exitCode } from '../failure.ts'
 
 export function parseCompression (name: string): Compression {
-  if (!Object.hasOwn(Codec, name)) throw new CliError(`--compression: ${JSON.stringify(name)} is not allowed; allowed: ${Object.keys(Codec).join(', ')}`, exitCode.usage)
+  if (!Object.hasOwn(Codec, name)) {
+    throw new CliError(
+      `--compression: ${JSON.stringify(name)} is not allowed; allowed: ${Object.keys(Codec).join(', ')}`,
+      exitCode.usage
+    )
+  }
   return name as Compression
 }
 
 export function parseAcks (text: string): -1 | 0 | 1 {
   const acks = ({ all: -1, '-1': -1, 1: 1, 0: 0 } as const)[text]
-  if (acks === undefined) throw new CliError(`--acks: ${JSON.stringify(text)} is not allowed; allowed: all, 1, 0`, exitCode.usage)
+  if (acks === undefined) {
+    throw new CliError(`--acks: ${JSON.stringify(text)} is not allowed; allowed: all, 1, 0`, exitCode.usage)
+  }
   return acks
 }

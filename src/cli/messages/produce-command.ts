@@ -21,12 +21,21 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
   const topic = requireTopic(config)
   const compression = parseCompression(flags.compression ?? 'none')
   const acks = parseAcks(flags.acks ?? 'all')
-  if (flags.file !== undefined && flags.message !== undefined) throw new CliError('--message and --file exclude each other', exitCode.usage)
+  if (flags.file !== undefined && flags.message !== undefined) {
+    throw new CliError('--message and --file exclude each other', exitCode.usage)
+  }
   const file = flags.file === undefined ? undefined : openFile(flags.file)
   const key = flags.key === undefined ? null : Buffer.from(flags.key)
   const startedMs = systemClock.monotonicMs()
-  const writer = await TopicWriter.open(cluster, { topic, partition: config.partition < 0 ? undefined : config.partition, acks, compression })
-    .catch((error: unknown) => { throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error })
+  const writer = await TopicWriter.open(cluster, {
+    topic,
+    partition: config.partition < 0 ? undefined : config.partition,
+    acks,
+    compression
+  })
+    .catch((error: unknown) => {
+      throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error
+    })
   const sender = new Sender(writer, key)
   const hasText = file === undefined && (config.message !== '' || flags.message !== undefined)
 
@@ -46,7 +55,9 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
     // The writer still sends the messages it has accepted, so that the user can go on with the line after them.
     await writer.flush().catch(() => {})
     await writer.settle()
-    const { text, code } = stopCode !== undefined ? { text: 'stopped', code: stopCode } : describe(error, writer, config, !hasText)
+    const { text, code } = stopCode !== undefined
+      ? { text: 'stopped', code: stopCode }
+      : describe(error, writer, config, !hasText)
     throw new CliError(`${text}; ${describeStored(writer, sender.messages, !hasText)}`, code)
   } finally {
     allowSignals()
@@ -55,30 +66,55 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
   const seconds = Math.max((systemClock.monotonicMs() - startedMs) / 1000, 0.001)
   const { messages, bytes } = sender
   logger?.info({ topic, messages, bytes, seconds }, 'messages produced')
-  const offsets = [...writer.lastOffsets].sort(([a], [b]) => a - b).map(([partition, offset]) => `${partition}:${offset}`)
-  printLine(`produced ${messages} ${messages === 1 ? 'message' : 'messages'} (${formatBytes(bytes)}) to ${topic} in ${seconds.toFixed(2)} s: ` +
-    `${Math.round(messages / seconds)} messages/s, ${formatBytes(Math.round(bytes / seconds))}/s` +
-    (offsets.length === 0 ? '' : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`))
+  const offsets = [...writer.lastOffsets].sort(([a], [b]) => a - b).map(([partition, offset]) =>
+    `${partition}:${offset}`
+  )
+  printLine(
+    `produced ${messages} ${messages === 1 ? 'message' : 'messages'} (${formatBytes(bytes)}) to ${topic} in ${
+      seconds.toFixed(2)
+    } s: ` +
+      `${Math.round(messages / seconds)} messages/s, ${formatBytes(Math.round(bytes / seconds))}/s` +
+      (offsets.length === 0
+        ? ''
+        : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`)
+  )
   const { duplicates } = writer
   if (duplicates > 0) {
-    printNote(`note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
-      `as topic ${topic} has the setting ringmq.dedup`)
+    printNote(
+      `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
+        `as topic ${topic} has the setting ringmq.dedup`
+    )
   }
 }
 
-function describe (error: unknown, { bytesMax }: TopicWriter, config: ClientConfig, isLines: boolean): { readonly text: string, readonly code: number } {
+function describe (
+  error: unknown,
+  { bytesMax }: TopicWriter,
+  config: ClientConfig,
+  isLines: boolean
+): { readonly text: string, readonly code: number } {
   if (!(error instanceof MessageTooLargeError)) return describeFailure(error, placeOf(config))
   const what = isLines ? `line ${error.ordinal}` : 'the message'
-  return { text: `${what} is too long: it has ${error.bytes} bytes, and topic ${config.topic} takes batches of at most ${bytesMax} bytes (max.message.bytes)`, code: exitCode.refused }
+  return {
+    text:
+      `${what} is too long: it has ${error.bytes} bytes, and topic ${config.topic} takes batches of at most ${bytesMax} bytes (max.message.bytes)`,
+    code: exitCode.refused
+  }
 }
 
 /** Says how many messages the topic holds, and which lines of the input they are if that is certain. */
-function describeStored ({ acks, acknowledged, unsure, partitionsUsed }: TopicWriter, offered: number, isLines: boolean): string {
+function describeStored (
+  { acks, acknowledged, unsure, partitionsUsed }: TopicWriter,
+  offered: number,
+  isLines: boolean
+): string {
   const done = acks === 0 ? 'sent' : 'stored'
   if (acknowledged + unsure === 0) return `no message is ${done}`
   // Order is kept within a partition only.
   const areFirst = isLines && acknowledged > 0 && (partitionsUsed === 1 || acknowledged === offered)
-  return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${areFirst ? ` (lines 1 to ${acknowledged})` : ''}` +
+  return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
+    areFirst ? ` (lines 1 to ${acknowledged})` : ''
+  }` +
     (unsure === 0 ? '' : `, and perhaps up to ${unsure} more, which the broker did not answer for`)
 }
 
@@ -91,10 +127,20 @@ async function sendText (value: Buffer, sender: Sender, count: number, signal: A
   }
 }
 
-async function sendFile ({ path, bytes }: InputFile, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
+async function sendFile (
+  { path, bytes }: InputFile,
+  sender: Sender,
+  count: number,
+  signal: AbortSignal
+): Promise<void> {
   const bar = await showProgress('{bar} {percentage}%  {value}/{total} MiB  {eta_formatted} left', toMib(bytes))
   try {
-    await sendLines(createReadStream(path, { highWaterMark: readBytes, signal }), sender, count, bytesRead => bar?.update(toMib(bytesRead)))
+    await sendLines(
+      createReadStream(path, { highWaterMark: readBytes, signal }),
+      sender,
+      count,
+      bytesRead => bar?.update(toMib(bytesRead))
+    )
   } finally {
     bar?.stop()
   }
@@ -134,7 +180,12 @@ class Sender {
 }
 
 /** Sends each line of `input`, and what follows the last \n if anything does; at most `count` lines where that is not negative. */
-async function sendLines (input: AsyncIterable<Buffer>, sender: Sender, count: number, afterChunk: (bytesRead: number) => void): Promise<void> {
+async function sendLines (
+  input: AsyncIterable<Buffer>,
+  sender: Sender,
+  count: number,
+  afterChunk: (bytesRead: number) => void
+): Promise<void> {
   const splitter = new LineSplitter(lineBytesMax)
   const linesMax = count < 0 ? Infinity : count
   let bytesRead = 0

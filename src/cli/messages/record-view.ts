@@ -14,8 +14,15 @@ import { messageAsJson } from '../terminal/output.ts'
 export function recordLines (batch: Uint8Array): string[] {
   if (isControl(batch, 0)) return [`    ${JSON.stringify(controlOf(batch))}`]
   const lines: string[] = []
-  for (const { offset, timestamp, key, value, headers } of messagesOf(batch, reason => lines.push(`    cannot be read: ${reason}`))) {
-    const fields = [`key ${bytesAsText(key)}`, `value ${bytesAsText(value)}`, ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${bytesAsText(header.value)}`)]
+  for (const { offset, timestamp, key, value, headers } of messagesOf(
+    batch,
+    reason => lines.push(`    cannot be read: ${reason}`)
+  )) {
+    const fields = [
+      `key ${bytesAsText(key)}`,
+      `value ${bytesAsText(value)}`,
+      ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${bytesAsText(header.value)}`)
+    ]
     lines.push(`    ${offset}  ${timeAsText(timestamp < 0 ? null : timestamp)}  ${fields.join('  ')}`)
   }
   return lines
@@ -25,7 +32,9 @@ export function recordLines (batch: Uint8Array): string[] {
 export function recordsAsJson (batch: Uint8Array): object[] {
   if (isControl(batch, 0)) return [controlOf(batch)]
   const records: object[] = []
-  for (const message of messagesOf(batch, reason => records.push({ unreadable: reason }))) records.push(messageAsJson(message))
+  for (const message of messagesOf(batch, reason => records.push({ unreadable: reason }))) {
+    records.push(messageAsJson(message))
+  }
   return records
 }
 
@@ -54,5 +63,7 @@ function bytesAsText (bytes: Uint8Array | null): string {
   if (bytes === null) return 'null'
   if (isUtf8(bytes)) return printable(JSON.stringify(Buffer.from(bytes).toString('utf8')))
   const entry = decodeForeign(bytes)
-  return typeof entry === 'object' && entry !== null ? printable(JSON.stringify(entry)) : `base64 ${Buffer.from(bytes).toString('base64')}`
+  return typeof entry === 'object' && entry !== null
+    ? printable(JSON.stringify(entry))
+    : `base64 ${Buffer.from(bytes).toString('base64')}`
 }

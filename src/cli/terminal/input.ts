@@ -10,9 +10,17 @@ export const readBytes = 2 ** 20
 /** Warns about text that is not plain UTF-8: its lines are sent byte for byte, so consumers would see more than the text. */
 export function noteEncoding (beginning: Buffer): void {
   const encoding = markedEncoding(beginning)
-  if (encoding === 'utf-8') console.error('note: the input begins with a byte-order mark, which is stored as part of the first line')
-  else if (encoding === undefined && isWindowsText(beginning)) console.error('note: the lines end as on Windows, and their \\r is stored as part of each message; to leave it out, use: tr -d \'\\r\'')
-  else if (encoding !== undefined) console.error(`note: the input is ${encoding.toUpperCase()}, whose lines are not cut as text; turn it into UTF-8 first: iconv -f UTF-16 -t UTF-8`)
+  if (encoding === 'utf-8') {
+    console.error('note: the input begins with a byte-order mark, which is stored as part of the first line')
+  } else if (encoding === undefined && isWindowsText(beginning)) {
+    console.error(
+      "note: the lines end as on Windows, and their \\r is stored as part of each message; to leave it out, use: tr -d '\\r'"
+    )
+  } else if (encoding !== undefined) {
+    console.error(
+      `note: the input is ${encoding.toUpperCase()}, whose lines are not cut as text; turn it into UTF-8 first: iconv -f UTF-16 -t UTF-8`
+    )
+  }
 }
 
 function isWindowsText (beginning: Buffer): boolean {
@@ -20,7 +28,10 @@ function isWindowsText (beginning: Buffer): boolean {
   return lineEnd > 0 && beginning[lineEnd - 1] === 0x0d
 }
 
-export interface InputFile { readonly path: string, readonly bytes: number }
+export interface InputFile {
+  readonly path: string
+  readonly bytes: number
+}
 
 export function openFile (typed: string): InputFile {
   const path = expandHome(typed)

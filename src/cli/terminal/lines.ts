@@ -11,7 +11,7 @@ export class LineSplitter {
   }
 
   /** Yields the lines that end in `chunk`, without their \n, as views that are valid as long as `chunk` is. @throws RangeError for a line that is too long */
-  * lines (chunk: Buffer): Generator<Buffer> {
+  *lines (chunk: Buffer): Generator<Buffer> {
     let at = 0
     for (let end = chunk.indexOf(10); end !== -1; end = chunk.indexOf(10, at)) {
       yield this.#begunBytes === 0 ? chunk.subarray(at, end) : this.#complete(chunk.subarray(at, end))
@@ -21,7 +21,9 @@ export class LineSplitter {
     if (at === chunk.length) return
     this.#begun.push(chunk.subarray(at))
     this.#begunBytes += chunk.length - at
-    if (this.#begunBytes > this.#lineBytesMax) throw new RangeError(`line ${this.#count + 1} is longer than ${this.#lineBytesMax} bytes`)
+    if (this.#begunBytes > this.#lineBytesMax) {
+      throw new RangeError(`line ${this.#count + 1} is longer than ${this.#lineBytesMax} bytes`)
+    }
   }
 
   /** Returns what came after the last \n, or undefined when there is nothing: the input ended with its line. */

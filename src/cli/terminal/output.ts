@@ -24,7 +24,9 @@ export function messageAsJson ({ offset, timestamp, key, value, headers }: Recei
     timestamp,
     ...bytesAsJson('key', key),
     ...bytesAsJson('value', value),
-    ...(headers.length === 0 ? {} : { headers: headers.map(header => ({ name: header.key, ...bytesAsJson('value', header.value) })) })
+    ...(headers.length === 0
+      ? {}
+      : { headers: headers.map(header => ({ name: header.key, ...bytesAsJson('value', header.value) })) })
   }
 }
 

@@ -1,7 +1,7 @@
 /** A progress bar on stderr. */
 export interface Progress {
-  update (value: number, fields?: Readonly<Record<string, string>>): void
-  stop (): void
+  update(value: number, fields?: Readonly<Record<string, string>>): void
+  stop(): void
 }
 
 /**
@@ -9,7 +9,11 @@ export interface Progress {
  * @param format  with {bar}, {value}, {total}, {percentage} and {eta_formatted}
  * @param fields  what stands for further words of the format
  */
-export async function showProgress (format: string, total: number, fields: Readonly<Record<string, string>> = {}): Promise<Progress | undefined> {
+export async function showProgress (
+  format: string,
+  total: number,
+  fields: Readonly<Record<string, string>> = {}
+): Promise<Progress | undefined> {
   if (!process.stderr.isTTY) return undefined
   const { SingleBar } = await import('cli-progress')
   // The bar changes no terminal setting, so nothing has to be restored if the process is killed. The command handles signals.

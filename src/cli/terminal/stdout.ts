@@ -6,7 +6,9 @@ export function watchStdout (): void {
   failure = undefined
   if (isWatched) return
   isWatched = true
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => { failure ??= error })
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    failure ??= error
+  })
 }
 
 /** Waits until all output is written. Returns the first error; a reader that ended early, such as `head`, does not count as one. */

@@ -4,7 +4,8 @@ import { CliError, exitCode } from '../failure.ts'
 import { printNote } from './output.ts'
 
 /** The day, the time and the zone of ISO 8601, also with the spaces that databases and `date` put between them. */
-const momentPattern = /^(\d{4}-\d\d-\d\d)(?:(?:T|\s+)(\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)\s*(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?)?)?$/i
+const momentPattern =
+  /^(\d{4}-\d\d-\d\d)(?:(?:T|\s+)(\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)\s*(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?)?)?$/i
 
 /**
  * Milliseconds since 1970. Without a time zone it is UTC, as in Kafka's own tools.
@@ -29,7 +30,8 @@ export function parseSpan (flag: string, text: string): number {
   const warning = durationWarning(text)
   if (warning !== undefined) printNote(`ringmq: ${flag}: ${warning}`)
   // A number alone could be meant in any unit, but 0 is the same in all.
-  return (/[a-z]\s*$|^0$/i.test(text) ? parseDuration(text) : undefined) ?? refuse(flag, text, 'a duration such as 30m, 1h or PT1H')
+  return (/[a-z]\s*$|^0$/i.test(text) ? parseDuration(text) : undefined) ??
+    refuse(flag, text, 'a duration such as 30m, 1h or PT1H')
 }
 
 /** What a flag may be, where it is something else. */

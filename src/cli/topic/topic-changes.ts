@@ -17,7 +17,9 @@ const allowedLimits = 'an offset, a time such as 2026-12-31T18:00:00Z, or latest
 
 export async function addTopicPartitions ({ config, cluster }: Session, flags: TopicFlags): Promise<void> {
   const topic = requireTopic(config)
-  if (flags.partitions === undefined) throw new CliError('no number given; use --partitions N, which counts the present ones, too', exitCode.usage)
+  if (flags.partitions === undefined) {
+    throw new CliError('no number given; use --partitions N, which counts the present ones, too', exitCode.usage)
+  }
   await addPartitions(cluster, topic, config.partitions)
   say(flags, `topic ${topic} has ${plural(config.partitions, 'partition')} now`)
 }
@@ -26,29 +28,52 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
 const secondsLeast = 1e9
 
 /** What a partition has before and after; equal where nothing is deleted. */
-interface Deletion { readonly partition: number, readonly firstOffset: number, readonly newFirstOffset: number }
+interface Deletion {
+  readonly partition: number
+  readonly firstOffset: number
+  readonly newFirstOffset: number
+}
 
 export async function deleteTopicRecords ({ config, cluster }: Session, flags: TopicFlags): Promise<void> {
   const { before, dryRun = false, json = false } = flags
   const name = requireTopic(config)
-  if (before === undefined) throw new CliError('say which messages, with --before OFFSET or --before TIME', exitCode.usage)
+  if (before === undefined) {
+    throw new CliError('say which messages, with --before OFFSET or --before TIME', exitCode.usage)
+  }
   const place = parsePlace('--before', before, allowedLimits)
   if (place.kind === 'earliest' || place.kind === 'newest') refuse('--before', before, allowedLimits)
 
   const { offsets: ranges } = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition))
-  if (place.kind === 'offset' && place.offset >= secondsLeast && ranges.values().every(({ end }) => place.offset > end)) {
-    throw new CliError(`--before ${before}: ${name} has no such offset yet; a time looks like 2026-12-01T08:00:00Z`, exitCode.usage)
+  if (
+    place.kind === 'offset' && place.offset >= secondsLeast && ranges.values().every(({ end }) => place.offset > end)
+  ) {
+    throw new CliError(
+      `--before ${before}: ${name} has no such offset yet; a time looks like 2026-12-01T08:00:00Z`,
+      exitCode.usage
+    )
   }
   const fromTime = place.kind === 'time' ? await offsetsFrom(cluster, name, ranges, place.ms) : undefined
-  const planned = new Map(Array.from(ranges, ([partition, range]) => [partition, fromTime?.get(partition) ?? limitIn(range, place)] as const).filter(([partition, end]) => end > ranges.get(partition)!.start))
+  const planned = new Map(
+    Array.from(ranges, ([partition, range]) => [partition, fromTime?.get(partition) ?? limitIn(range, place)] as const)
+      .filter(([partition, end]) => end > ranges.get(partition)!.start)
+  )
   const starts = dryRun || planned.size === 0 ? planned : await deleteBelow(cluster, name, planned)
-  const deletions = Array.from(starts, ([partition, newFirstOffset]) => ({ partition, firstOffset: ranges.get(partition)!.start, newFirstOffset }))
+  const deletions = Array.from(starts, ([partition, newFirstOffset]) => ({
+    partition,
+    firstOffset: ranges.get(partition)!.start,
+    newFirstOffset
+  }))
 
   if (json) printJson({ topic: name, executed: !dryRun, partitions: deletions })
   else if (deletions.length > 0) console.log(asText(deletions))
-  say(flags, deletions.length === 0
-    ? `topic ${name} has no messages before that`
-    : dryRun ? 'nothing was deleted; run the command again without --dry-run to delete these messages' : `deleted messages of ${plural(deletions.length, 'partition')}`)
+  say(
+    flags,
+    deletions.length === 0
+      ? `topic ${name} has no messages before that`
+      : dryRun
+      ? 'nothing was deleted; run the command again without --dry-run to delete these messages'
+      : `deleted messages of ${plural(deletions.length, 'partition')}`
+  )
 }
 
 /** A partition that ends before the offset loses all its messages. */
@@ -58,6 +83,8 @@ function limitIn ({ end }: OffsetRange, place: Place): number {
 
 function asText (deletions: readonly Deletion[]): string {
   const table = new Table(['partition', 'first offset', 'new first offset'])
-  for (const { partition, firstOffset, newFirstOffset } of deletions) table.push([partition, firstOffset, newFirstOffset])
+  for (const { partition, firstOffset, newFirstOffset } of deletions) {
+    table.push([partition, firstOffset, newFirstOffset])
+  }
   return table.toString()
 }

@@ -15,18 +15,38 @@ export async function createTopic ({ config, cluster }: Session, flags: ClientFl
   const settings = settingsOf(flags)
   await suggesting(settings, () => cluster.createTopic(topic, config.partitions, config.replicas, settings))
   printLine(`created topic ${topic}: ${plural(config.partitions, 'partition')}, ${plural(config.replicas, 'replica')}`)
-  if (config.replicas === 2) console.error('note: of 2 replicas both must agree, so the loss of either stops the topic; with 3 one may fail')
+  if (config.replicas === 2) {
+    console.error('note: of 2 replicas both must agree, so the loss of either stops the topic; with 3 one may fail')
+  }
 }
 
 export async function alterTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
   const topic = requireTopic(config)
   const settings = settingsOf(flags)
-  if (settings.length === 0) throw new CliError('no setting named; use --config NAME=VALUE, and repeat it for more', exitCode.usage)
-  await suggesting(settings, () => cluster.alterTopicSettings(topic, settings.map(({ name, value }) => ({ name, value: value === '' ? null : value }))))
-  printLine(`changed topic ${topic}: ${settings.map(({ name, value }) => value === '' ? `${name} has its default again` : `${name} = ${value}`).join(', ')}`)
+  if (settings.length === 0) {
+    throw new CliError('no setting named; use --config NAME=VALUE, and repeat it for more', exitCode.usage)
+  }
+  await suggesting(
+    settings,
+    () =>
+      cluster.alterTopicSettings(
+        topic,
+        settings.map(({ name, value }) => ({ name, value: value === '' ? null : value }))
+      )
+  )
+  printLine(
+    `changed topic ${topic}: ${
+      settings.map(({ name, value }) => value === '' ? `${name} has its default again` : `${name} = ${value}`).join(
+        ', '
+      )
+    }`
+  )
 }
 
-interface Setting { readonly name: string, readonly value: string }
+interface Setting {
+  readonly name: string
+  readonly value: string
+}
 
 function settingsOf ({ settings = [] }: ClientFlags): Setting[] {
   return settings.map(word => {
@@ -44,7 +64,10 @@ async function suggesting (settings: readonly Setting[], change: () => Promise<v
     const { message } = error
     const unknown = /^unknown/i.test(message) ? settings.find(({ name }) => message.endsWith(name)) : undefined
     if (unknown === undefined) throw error
-    throw new BrokerError(ErrorCode.INVALID_CONFIG, message + suggestion(unknown.name, topicSettings.map(({ name }) => name)))
+    throw new BrokerError(
+      ErrorCode.INVALID_CONFIG,
+      message + suggestion(unknown.name, topicSettings.map(({ name }) => name))
+    )
   }
 }
 
@@ -52,12 +75,24 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)
   const topics = internal === true ? all : all.filter(topic => !topic.internal)
   const hidden = all.length - topics.length
-  if (json === true) return printJson(topics.map(({ name, id, internal, partitions }) => ({ name, id, internal, partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 0 })))
+  if (json === true) {
+    return printJson(
+      topics.map(({ name, id, internal, partitions }) => ({
+        name,
+        id,
+        internal,
+        partitions: partitions.length,
+        replicas: partitions[0]?.replicas.length ?? 0
+      }))
+    )
+  }
   if (topics.length === 0) {
     console.log(`no topics yet; make one with: ${commandLine('create-topic --topic NAME', config.brokerAddrs)}`)
   } else {
     const table = new Table(['topic', 'partitions', 'replicas', 'id'])
-    for (const { name, partitions, id } of topics) table.push([name, partitions.length, partitions[0]?.replicas.length ?? 0, id])
+    for (const { name, partitions, id } of topics) {
+      table.push([name, partitions.length, partitions[0]?.replicas.length ?? 0, id])
+    }
     console.log(table.toString())
   }
   if (hidden > 0) console.log(`and ${plural(hidden, 'internal topic')} (--internal shows all)`)
@@ -65,7 +100,10 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
 
 export async function describeTopic ({ config, cluster }: Session, { json }: ClientFlags): Promise<void> {
   // A partition without a leader has no offsets to tell, and brokers may keep those of internal topics to themselves.
-  const { topic, offsets } = await cluster.topicWithOffsets(requireTopic(config), ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index))
+  const { topic, offsets } = await cluster.topicWithOffsets(
+    requireTopic(config),
+    ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index)
+  )
   const settings = await cluster.topicSettings(topic.name)
   if (json === true) {
     return printJson({
@@ -74,17 +112,43 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
       internal: topic.internal,
       settings: Object.fromEntries(settings.map(({ name, value }) => [name, value])),
       partitions: topic.partitions.map(({ index, leader, ...rest }) => ({
-        partition: index, leader: leader < 0 ? null : leadingBroker({ leader, ...rest }), ...rest, firstOffset: offsets.get(index)?.start ?? null, endOffset: offsets.get(index)?.end ?? null
+        partition: index,
+        leader: leader < 0 ? null : leadingBroker({ leader, ...rest }),
+        ...rest,
+        firstOffset: offsets.get(index)?.start ?? null,
+        endOffset: offsets.get(index)?.end ?? null
       }))
     })
   }
-  printLine(`topic ${topic.name}  id ${topic.id}  ${plural(topic.partitions.length, 'partition')}${topic.internal ? '  internal' : ''}`)
+  printLine(
+    `topic ${topic.name}  id ${topic.id}  ${plural(topic.partitions.length, 'partition')}${
+      topic.internal ? '  internal' : ''
+    }`
+  )
   for (const { name, value } of settings) printLine(`  ${name} = ${value}`)
-  const table = new Table(['partition', 'leader', 'epoch', 'replicas', 'in sync', 'first offset', 'end offset', 'messages'])
+  const table = new Table([
+    'partition',
+    'leader',
+    'epoch',
+    'replicas',
+    'in sync',
+    'first offset',
+    'end offset',
+    'messages'
+  ])
   for (const { index, leader, leaderEpoch, replicas, inSync, offline } of topic.partitions) {
     const range = offsets.get(index)
     const shown = replicas.map(id => offline.includes(id) ? `${id} (down)` : String(id)).join(' ')
-    table.push([index, leader < 0 ? 'none' : leadingBroker({ leader, replicas }), leaderEpoch < 0 ? '' : leaderEpoch, shown, inSync.join(' '), range?.start ?? '', range?.end ?? '', range === undefined ? '' : range.end - range.start])
+    table.push([
+      index,
+      leader < 0 ? 'none' : leadingBroker({ leader, replicas }),
+      leaderEpoch < 0 ? '' : leaderEpoch,
+      shown,
+      inSync.join(' '),
+      range?.start ?? '',
+      range?.end ?? '',
+      range === undefined ? '' : range.end - range.start
+    ])
   }
   console.log(table.toString())
 }

@@ -31,7 +31,10 @@ const commands: readonly TopicCommand[] = [
     about: 'create a topic',
     uses: ['topic', 'partitions', 'replicas'],
     hasSettings: true,
-    examples: ['--topic demo --partitions 3', '--topic demo --config retention.ms=86400000 --config segment.bytes=67108864'],
+    examples: [
+      '--topic demo --partitions 3',
+      '--topic demo --config retention.ms=86400000 --config segment.bytes=67108864'
+    ],
     note: '--config NAME=VALUE makes a setting of the topic; repeat it for more.',
     load: async () => (await present()).createTopic
   },
@@ -66,8 +69,12 @@ const commands: readonly TopicCommand[] = [
     about: 'change settings of a topic',
     flags: [topicFlag],
     hasSettings: true,
-    examples: ['--topic demo --config retention.ms=86400000 --config ringmq.delay=true', '--topic demo --config retention.ms='],
-    note: '--config NAME=VALUE sets a setting of the topic, and NAME= brings back its default; repeat it for more. describe-topic shows those that are set.',
+    examples: [
+      '--topic demo --config retention.ms=86400000 --config ringmq.delay=true',
+      '--topic demo --config retention.ms='
+    ],
+    note:
+      '--config NAME=VALUE sets a setting of the topic, and NAME= brings back its default; repeat it for more. describe-topic shows those that are set.',
     load: async () => (await present()).alterTopic
   },
   {
@@ -75,7 +82,8 @@ const commands: readonly TopicCommand[] = [
     about: 'give a topic more partitions',
     flags: [topicFlag, ['--partitions <n>', 'how many there are to be, with the present ones']],
     examples: ['--topic demo --partitions 6'],
-    note: 'Most keys get another partition: the order between older and newer messages of a key is lost. Partitions cannot be taken away.',
+    note:
+      'Most keys get another partition: the order between older and newer messages of a key is lost. Partitions cannot be taken away.',
     load: async () => (await changes()).addTopicPartitions
   },
   {
@@ -84,7 +92,10 @@ const commands: readonly TopicCommand[] = [
     flags: [
       topicFlag,
       ['--partition <index>', 'only this partition'],
-      ['--before <offset-or-time>', 'what lies below an offset, or before the first message from a time on, such as 2026-12-31T18:00:00Z; latest: all messages'],
+      [
+        '--before <offset-or-time>',
+        'what lies below an offset, or before the first message from a time on, such as 2026-12-31T18:00:00Z; latest: all messages'
+      ],
       ['--dry-run', 'only show what would be deleted'],
       json
     ],
@@ -102,13 +113,20 @@ export function addTopicCommands (program: Command): void {
   }
 }
 
-function add (command: Command, words: string, { about, uses, flags = [], hasSettings, examples: lines, note, load }: TopicCommand): void {
+function add (
+  command: Command,
+  words: string,
+  { about, uses, flags = [], hasSettings, examples: lines, note, load }: TopicCommand
+): void {
   command.description(about)
   if (uses === undefined) addConnectionFlags(command)
   else addClientFlags(command, uses)
   for (const [flag, about] of flags) command.option(flag, about)
   command
-    .addHelpText('after', examples(...lines.map(line => `${words} ${line}`.trimEnd())) + (note === undefined ? '' : `\n${note}`))
+    .addHelpText(
+      'after',
+      examples(...lines.map(line => `${words} ${line}`.trimEnd())) + (note === undefined ? '' : `\n${note}`)
+    )
     .action(async (given: TopicFlags) => {
       const flags = hasSettings === true ? withTopicSettings(given) : given
       const run = await load()

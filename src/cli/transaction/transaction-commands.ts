@@ -14,18 +14,30 @@ export interface TransactionFlags extends ClientFlags {
   readonly all?: boolean
 }
 
-export async function listTransactions ({ cluster, config }: Session, { all = false, json }: TransactionFlags): Promise<void> {
+export async function listTransactions (
+  { cluster, config }: Session,
+  { all = false, json }: TransactionFlags
+): Promise<void> {
   const admin = new TransactionAdmin(cluster)
   const found = await admin.list(all ? [] : openStates)
   const wanted = found.filter(({ topics }) => config.topic === '' || topics.some(({ topic }) => topic === config.topic))
   wanted.sort((a, b) => (a.startedMs ?? Infinity) - (b.startedMs ?? Infinity) || 0)
   if (json === true) printJson(wanted.map(transaction => transactionAsJson(transaction)))
-  else if (wanted.length > 0) console.log(transactionsAsText(wanted, await admin.deletedTopics(wanted), systemClock.wallMs()))
-  else printLine(config.topic === '' ? `no ${all ? 'transactional ids' : 'transaction is open'}` : `no transaction holds up ${config.topic}`)
+  else if (wanted.length > 0) {
+    console.log(transactionsAsText(wanted, await admin.deletedTopics(wanted), systemClock.wallMs()))
+  } else {
+    printLine(
+      config.topic === ''
+        ? `no ${all ? 'transactional ids' : 'transaction is open'}`
+        : `no transaction holds up ${config.topic}`
+    )
+  }
 }
 
 export async function describeTransactions (session: Session, { id: ids = [], json }: TransactionFlags): Promise<void> {
-  if (ids.length === 0 || ids.includes('')) throw new CliError('no transactional id named; use --id ID, and repeat it for more', exitCode.usage)
+  if (ids.length === 0 || ids.includes('')) {
+    throw new CliError('no transactional id named; use --id ID, and repeat it for more', exitCode.usage)
+  }
   const admin = new TransactionAdmin(session.cluster)
   const shown = []
   for (const id of new Set(ids)) {
@@ -34,17 +46,40 @@ export async function describeTransactions (session: Session, { id: ids = [], js
   }
   if (json === true) return printJson(shown.map(({ transaction, held }) => transactionAsJson(transaction, held)))
   const deleted = await admin.deletedTopics(shown.map(({ transaction }) => transaction))
-  console.log(shown.map(({ transaction, held }) => transactionAsText(transaction, held, deleted, systemClock.wallMs())).join('\n\n'))
+  console.log(
+    shown.map(({ transaction, held }) => transactionAsText(transaction, held, deleted, systemClock.wallMs())).join(
+      '\n\n'
+    )
+  )
 }
 
 export async function abortTransaction (session: Session, flags: TransactionFlags): Promise<void> {
   const { id: ids = [] } = flags
-  if (ids.length !== 1 || ids[0] === '') throw new CliError(`${ids.length > 1 ? 'more than one' : 'no'} transactional id named; use --id ID once`, exitCode.usage)
+  if (ids.length !== 1 || ids[0] === '') {
+    throw new CliError(
+      `${ids.length > 1 ? 'more than one' : 'no'} transactional id named; use --id ID once`,
+      exitCode.usage
+    )
+  }
   const admin = new TransactionAdmin(session.cluster)
   const transaction = await findTransaction(session, admin, ids[0]!)
   const { id, state } = transaction
-  if (!isOpen(transaction)) throw new CliError(`${id} has no open transaction; the last one ${state === 'CompleteCommit' ? 'was committed' : state === 'CompleteAbort' ? 'was aborted' : 'has not begun'}`, exitCode.refused)
-  if (state !== 'Ongoing') throw new CliError(`the transaction of ${id} was ${state === 'PrepareCommit' ? 'committed' : 'aborted'} already, and ${waitsFor(session, transaction)}`, exitCode.refused)
+  if (!isOpen(transaction)) {
+    throw new CliError(
+      `${id} has no open transaction; the last one ${
+        state === 'CompleteCommit' ? 'was committed' : state === 'CompleteAbort' ? 'was aborted' : 'has not begun'
+      }`,
+      exitCode.refused
+    )
+  }
+  if (state !== 'Ongoing') {
+    throw new CliError(
+      `the transaction of ${id} was ${state === 'PrepareCommit' ? 'committed' : 'aborted'} already, and ${
+        waitsFor(session, transaction)
+      }`,
+      exitCode.refused
+    )
+  }
   const left = await admin.abort(transaction)
   const problem = abortProblem(transaction, left)
   if (problem !== undefined) throw new CliError(`the transaction of ${id} ${problem}`, exitCode.refused)
@@ -67,11 +102,18 @@ function abortProblem (before: TransactionInfo, after: TransactionInfo | undefin
 }
 
 const waitsFor = ({ config }: Session, { topics }: TransactionInfo): string =>
-  `${plural(countPartitions(topics), 'partition')} still ${countPartitions(topics) === 1 ? 'has' : 'have'} to learn it: see whether they have leaders, with ${commandLine('cluster status', config.brokerAddrs)}`
+  `${plural(countPartitions(topics), 'partition')} still ${
+    countPartitions(topics) === 1 ? 'has' : 'have'
+  } to learn it: see whether they have leaders, with ${commandLine('cluster status', config.brokerAddrs)}`
 
 async function findTransaction ({ config }: Session, admin: TransactionAdmin, id: string): Promise<TransactionInfo> {
   const transaction = await admin.find(id)
   if (transaction !== undefined) return transaction
   const others = (await admin.list([])).map(({ id }) => id)
-  throw new CliError(`there is no transactional id ${shellWord(id)}${suggestion(id, others)}; see ${commandLine('transactions list --all', config.brokerAddrs)}`, exitCode.notFound)
+  throw new CliError(
+    `there is no transactional id ${shellWord(id)}${suggestion(id, others)}; see ${
+      commandLine('transactions list --all', config.brokerAddrs)
+    }`,
+    exitCode.notFound
+  )
 }

@@ -10,54 +10,114 @@ const unknown = '-'
 /** An id can have 1,024 bytes. `describe` and --json show all of it. */
 const idLengthMax = 64
 
-export const countPartitions = (topics: readonly AssignedTopic[]): number => topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
+export const countPartitions = (topics: readonly AssignedTopic[]): number =>
+  topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
 
-const ageOf = ({ startedMs }: TransactionInfo, nowMs: number): string => startedMs === null ? unknown : spanAsText(Math.max(0, nowMs - startedMs))
+const ageOf = ({ startedMs }: TransactionInfo, nowMs: number): string =>
+  startedMs === null ? unknown : spanAsText(Math.max(0, nowMs - startedMs))
 
 /** Keeps both ends: ids often differ only in a number at the end. */
 function shortId (id: string): string {
   const characters = [...id]
-  return characters.length <= idLengthMax ? id : `${characters.slice(0, idLengthMax / 2).join('')}…${characters.slice(1 - idLengthMax / 2).join('')}`
+  return characters.length <= idLengthMax
+    ? id
+    : `${characters.slice(0, idLengthMax / 2).join('')}…${characters.slice(1 - idLengthMax / 2).join('')}`
 }
 
-const topicName = (topic: string, deleted: ReadonlySet<string>): string => deleted.has(topic) ? `(deleted topic ${topic.slice(0, 8)})` : topic
+const topicName = (topic: string, deleted: ReadonlySet<string>): string =>
+  deleted.has(topic) ? `(deleted topic ${topic.slice(0, 8)})` : topic
 
 /** @param deleted  the ids that stand in place of the names of deleted topics */
-export function transactionsAsText (transactions: readonly TransactionInfo[], deleted: ReadonlySet<string>, nowMs: number): string {
+export function transactionsAsText (
+  transactions: readonly TransactionInfo[],
+  deleted: ReadonlySet<string>,
+  nowMs: number
+): string {
   const table = new Table(['transactional id', 'state', 'open for', 'time-out', 'partitions', 'coordinator'])
   for (const transaction of transactions) {
     const { id, state, timeoutMs, topics, coordinator } = transaction
     const where = topics.map(({ topic, partitions }) => topicAsText({ topic: topicName(topic, deleted), partitions }))
-    table.push([shortId(id), state, ageOf(transaction, nowMs), spanAsText(timeoutMs), where.join(', '), brokerAsText(coordinator)])
+    table.push([
+      shortId(id),
+      state,
+      ageOf(transaction, nowMs),
+      spanAsText(timeoutMs),
+      where.join(', '),
+      brokerAsText(coordinator)
+    ])
   }
   return table.toString()
 }
 
-export function transactionAsText (transaction: TransactionInfo, held: readonly HeldPartition[], deleted: ReadonlySet<string>, nowMs: number): string {
+export function transactionAsText (
+  transaction: TransactionInfo,
+  held: readonly HeldPartition[],
+  deleted: ReadonlySet<string>,
+  nowMs: number
+): string {
   const { id, state, timeoutMs, producerId, producerEpoch, coordinator } = transaction
   const age = isOpen(transaction) ? `  open for ${ageOf(transaction, nowMs)}` : ''
-  const lines = [printable(`${id}  ${state}${age}  time-out ${spanAsText(timeoutMs)}  producer ${producerId}, epoch ${producerEpoch}  coordinator ${brokerAsText(coordinator)}`)]
+  const lines = [
+    printable(
+      `${id}  ${state}${age}  time-out ${
+        spanAsText(timeoutMs)
+      }  producer ${producerId}, epoch ${producerEpoch}  coordinator ${brokerAsText(coordinator)}`
+    )
+  ]
   if (held.length > 0) {
     const table = new Table(['topic', 'partition', 'its first offset', 'consumers stop at', 'end offset', 'held up'])
-    for (const { topic, partition, firstOffset, stableEnd, end } of held) table.push([topicName(topic, deleted), partition, firstOffset ?? unknown, stableEnd ?? unknown, end ?? unknown, heldCount({ firstOffset, stableEnd, end }) ?? unknown])
+    for (const { topic, partition, firstOffset, stableEnd, end } of held) {
+      table.push([
+        topicName(topic, deleted),
+        partition,
+        firstOffset ?? unknown,
+        stableEnd ?? unknown,
+        end ?? unknown,
+        heldCount({ firstOffset, stableEnd, end }) ?? unknown
+      ])
+    }
     lines.push(table.toString())
     const counts = held.map(heldCount).filter(count => count !== null)
     const offsets = counts.reduce((sum, count) => sum + count, 0)
-    const behind = held.filter(({ firstOffset, stableEnd }) => firstOffset !== null && stableEnd !== null && stableEnd < firstOffset).length
-    if (offsets > 0) lines.push(`holds up ${plural(offsets, 'offset')} in ${plural(counts.filter(count => count > 0).length, 'partition')}`)
-    if (behind > 0) lines.push(`is behind an older transaction in ${plural(behind, 'partition')}, and holds up consumers there when that one has ended`)
+    const behind =
+      held.filter(({ firstOffset, stableEnd }) => firstOffset !== null && stableEnd !== null && stableEnd < firstOffset)
+        .length
+    if (offsets > 0) {
+      lines.push(
+        `holds up ${plural(offsets, 'offset')} in ${plural(counts.filter(count => count > 0).length, 'partition')}`
+      )
+    }
+    if (behind > 0) {
+      lines.push(
+        `is behind an older transaction in ${
+          plural(behind, 'partition')
+        }, and holds up consumers there when that one has ended`
+      )
+    }
     if (offsets === 0 && behind === 0) lines.push('holds up nobody')
   }
   return lines.join('\n')
 }
 
 /** Offsets behind the first message of this transaction, if consumers stop there; 0: another one stops them, or nobody. Null: unknown. */
-function heldCount ({ firstOffset, stableEnd, end }: Pick<HeldPartition, 'firstOffset' | 'stableEnd' | 'end'>): number | null {
+function heldCount (
+  { firstOffset, stableEnd, end }: Pick<HeldPartition, 'firstOffset' | 'stableEnd' | 'end'>
+): number | null {
   if (stableEnd === null || end === null) return null
   return firstOffset === stableEnd ? end - stableEnd : 0
 }
 
-export function transactionAsJson ({ id, startedMs, ...transaction }: TransactionInfo, held?: readonly HeldPartition[]): object {
+export function transactionAsJson (
+  { id, startedMs, ...transaction }: TransactionInfo,
+  held?: readonly HeldPartition[]
+): object {
   const started = startedMs === null ? null : new Date(startedMs).toISOString()
-  return { transactionalId: id, ...transaction, started, ...held === undefined ? {} : { partitions: held.map(partition => ({ ...partition, heldUp: heldCount(partition) })) } }
+  return {
+    transactionalId: id,
+    ...transaction,
+    started,
+    ...held === undefined
+      ? {}
+      : { partitions: held.map(partition => ({ ...partition, heldUp: heldCount(partition) })) }
+  }
 }

@@ -70,13 +70,22 @@ export class Admin {
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   async createTopic (topic: NewTopic): Promise<void> {
-    if (typeof topic !== 'object' || topic === null) throw invalidArgument('topic', topic, "an object such as { name: 'orders', partitions: 3 }")
+    if (typeof topic !== 'object' || topic === null) {
+      throw invalidArgument('topic', topic, "an object such as { name: 'orders', partitions: 3 }")
+    }
     const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
     if (problem !== undefined) throw problem
     const { name, partitions = -1, replicas = -1, config = {} } = topic
-    for (const [what, count] of Object.entries({ partitions, replicas })) if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
+    for (const [what, count] of Object.entries({ partitions, replicas })) {
+      if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
+    }
     await this.#run(async ({ router: { cluster } }) => {
-      await cluster.createTopic(name, partitions, replicas, Object.entries(config).map(([name, value]) => setting(name, value)))
+      await cluster.createTopic(
+        name,
+        partitions,
+        replicas,
+        Object.entries(config).map(([name, value]) => setting(name, value))
+      )
       await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(name)))
     })
   }
@@ -85,7 +94,11 @@ export class Admin {
   async listTopics (): Promise<TopicSummary[]> {
     const topics = await this.#read(async ({ router: { cluster } }) => await cluster.topics(null))
     return topics.filter(({ internal }) => !internal).toSorted((a, b) => a.name < b.name ? -1 : 1)
-      .map(({ name, partitions }) => ({ name, partitions: partitions.length, replicas: partitions[0]?.replicas.length ?? 0 }))
+      .map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.length,
+        replicas: partitions[0]?.replicas.length ?? 0
+      }))
   }
 
   /**
@@ -96,13 +109,20 @@ export class Admin {
   async getTopicInfo (name: string): Promise<TopicDetails> {
     requireTopic(name)
     return await this.#read(async ({ router: { cluster } }) => {
-      const { topic: { id, partitions }, offsets } = await cluster.topicWithOffsets(name, ({ partitions }) => partitions.map(({ index }) => index))
+      const { topic: { id, partitions }, offsets } = await cluster.topicWithOffsets(
+        name,
+        ({ partitions }) => partitions.map(({ index }) => index)
+      )
       const settings = await cluster.topicSettings(name)
       return {
         name,
         id,
         replicas: partitions[0]?.replicas.length ?? 0,
-        partitions: partitions.map(partition => ({ ...partition, leader: leadingBroker(partition), ...offsets.get(partition.index)! })),
+        partitions: partitions.map(partition => ({
+          ...partition,
+          leader: leadingBroker(partition),
+          ...offsets.get(partition.index)!
+        })),
         config: Object.fromEntries(settings.map(({ name, value }) => [name, value]))
       }
     })
@@ -134,8 +154,17 @@ export class Admin {
    * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
    */
   async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
-    if (typeof config !== 'object' || config === null) throw invalidArgument('config', config, "an object such as { 'retention.ms': '86400000' }")
-    await this.#ofTopic(name, async ({ router: { cluster } }) => await cluster.alterTopicSettings(name, Object.entries(config).map(([name, value]) => value === null ? { name, value } : setting(name, value))))
+    if (typeof config !== 'object' || config === null) {
+      throw invalidArgument('config', config, "an object such as { 'retention.ms': '86400000' }")
+    }
+    await this.#ofTopic(
+      name,
+      async ({ router: { cluster } }) =>
+        await cluster.alterTopicSettings(
+          name,
+          Object.entries(config).map(([name, value]) => value === null ? { name, value } : setting(name, value))
+        )
+    )
   }
 
   /**
@@ -145,7 +174,9 @@ export class Admin {
    */
   async deleteRecords (name: string, below: Readonly<Record<number, number>>): Promise<Record<number, number>> {
     const offsets = Object.entries(below ?? {}).map(([partition, offset]) => [Number(partition), offset] as const)
-    for (const [partition, offset] of offsets) if (!Number.isSafeInteger(offset) || offset < 0) throw invalidArgument(`below.${partition}`, offset, 'an offset')
+    for (const [partition, offset] of offsets) {
+      if (!Number.isSafeInteger(offset) || offset < 0) throw invalidArgument(`below.${partition}`, offset, 'an offset')
+    }
     return await this.#ofTopic(name, async ({ router }) => {
       const { deleteBelow } = await import('./topic-admin.ts')
       return Object.fromEntries(await deleteBelow(router.cluster, name, new Map(offsets)))
@@ -154,7 +185,9 @@ export class Admin {
 
   /** Returns the consumer groups of all brokers, by name. */
   async listGroups (): Promise<GroupSummary[]> {
-    return await this.#read(async ({ router }) => await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list())
+    return await this.#read(async ({ router }) =>
+      await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).list()
+    )
   }
 
   /**
@@ -172,7 +205,9 @@ export class Admin {
 
   /** Deletes a group without members, with its offsets. */
   async deleteGroup (group: string): Promise<void> {
-    await this.#run(async ({ router }) => { await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group) })
+    await this.#run(async ({ router }) => {
+      await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
+    })
   }
 
   async #ofTopic<T> (name: string, work: (client: OpenClient) => Promise<T>): Promise<T> {
@@ -191,11 +226,13 @@ export class Admin {
 
   /** Runs work that changes nothing, again if a connection fails. */
   async #read<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
-    return await this.#admit(async client => await retrying(
-      client.router.cluster.timeoutMs,
-      async inTime => await inTime(work(client)),
-      error => error instanceof ConnectionError
-    ))
+    return await this.#admit(async client =>
+      await retrying(
+        client.router.cluster.timeoutMs,
+        async inTime => await inTime(work(client)),
+        error => error instanceof ConnectionError
+      )
+    )
   }
 
   async #admit<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {

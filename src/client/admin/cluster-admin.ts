@@ -40,7 +40,10 @@ export interface Placed {
   readonly inSync: readonly number[]
 }
 
-interface InTopic { readonly topic: string, readonly partition: number }
+interface InTopic {
+  readonly topic: string
+  readonly partition: number
+}
 
 /** Of one request: the controller makes all of it durable at once. */
 const movesAtOnce = 1000
@@ -58,22 +61,34 @@ export class ClusterAdmin {
 
   /** All partitions that are on their way. */
   async moving (): Promise<Moving[]> {
-    const { topics } = await this.#ask(listPartitionReassignments, 0, { timeoutMs: this.#cluster.timeoutMs, topics: null })
-    return topics.flatMap(({ name, partitions }) => partitions.map(({ index, replicas, addingReplicas, removingReplicas }) => ({
-      topic: name,
-      partition: index,
-      target: replicas.filter(node => !removingReplicas.includes(node)),
-      adding: addingReplicas,
-      removing: removingReplicas
-    })))
+    const { topics } = await this.#ask(listPartitionReassignments, 0, {
+      timeoutMs: this.#cluster.timeoutMs,
+      topics: null
+    })
+    return topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ index, replicas, addingReplicas, removingReplicas }) => ({
+        topic: name,
+        partition: index,
+        target: replicas.filter(node => !removingReplicas.includes(node)),
+        adding: addingReplicas,
+        removing: removingReplicas
+      }))
+    )
   }
 
   /** All partitions with the replicas that are meant; with those of `moving`, which are on their way there. */
   async placed (moving: readonly Moving[]): Promise<Placed[]> {
     const targets = new Map(moving.map(({ topic, partition, target }) => [`${topic}/${partition}`, target]))
-    return (await this.#cluster.topics(null)).flatMap(({ name, internal, partitions }) => partitions.map(({ index, replicas, leader, inSync }) => ({
-      topic: name, partition: index, internal, replicas: targets.get(`${name}/${index}`) ?? replicas, leader: leadingBroker({ leader, replicas }), inSync
-    })))
+    return (await this.#cluster.topics(null)).flatMap(({ name, internal, partitions }) =>
+      partitions.map(({ index, replicas, leader, inSync }) => ({
+        topic: name,
+        partition: index,
+        internal,
+        replicas: targets.get(`${name}/${index}`) ?? replicas,
+        leader: leadingBroker({ leader, replicas }),
+        inSync
+      }))
+    )
   }
 
   /**
@@ -81,18 +96,32 @@ export class ClusterAdmin {
    * @param resizes  a partition may get more or fewer replicas than it has; else one that began to move a moment ago is refused
    * @throws BrokerError  for the first partition that is refused; others may be on their way
    */
-  async reassign (moves: ReadonlyArray<InTopic & { readonly replicas: readonly number[] | null }>, resizes = false): Promise<void> {
+  async reassign (
+    moves: ReadonlyArray<InTopic & { readonly replicas: readonly number[] | null }>,
+    resizes = false
+  ): Promise<void> {
     for (let at = 0; at < moves.length; at += movesAtOnce) {
       const topics = [...Map.groupBy(moves.slice(at, at + movesAtOnce), ({ topic }) => topic)]
-        .map(([name, partitions]) => ({ name, partitions: partitions.map(({ partition, replicas }) => ({ index: partition, replicas })) }))
-      const answer = await this.#ask(alterPartitionReassignments, 1, { timeoutMs: this.#cluster.timeoutMs, allowReplicationFactorChange: resizes, topics })
+        .map(([name, partitions]) => ({
+          name,
+          partitions: partitions.map(({ partition, replicas }) => ({ index: partition, replicas }))
+        }))
+      const answer = await this.#ask(alterPartitionReassignments, 1, {
+        timeoutMs: this.#cluster.timeoutMs,
+        allowReplicationFactorChange: resizes,
+        topics
+      })
       refuse(answer.topics, new Set())
     }
   }
 
   /** Resolves when the partition is led by the first of its replicas. @throws BrokerError  when that one cannot lead now */
   async electPreferred ({ topic, partition }: InTopic): Promise<void> {
-    const answer = await this.#ask(electLeaders, 2, { electionType: 0, topics: [{ name: topic, partitions: [partition] }], timeoutMs: this.#cluster.timeoutMs })
+    const answer = await this.#ask(electLeaders, 2, {
+      electionType: 0,
+      topics: [{ name: topic, partitions: [partition] }],
+      timeoutMs: this.#cluster.timeoutMs
+    })
     refuse(answer.topics, new Set([ErrorCode.ELECTION_NOT_NEEDED]))
   }
 
@@ -107,25 +136,41 @@ export class ClusterAdmin {
 
   /** Raises the feature level, for good. @throws BrokerError  which names a broker that cannot work at it */
   async raiseLevel (level: number, validateOnly: boolean): Promise<void> {
-    await this.#ask(updateFeatures, 2, { timeoutMs: this.#cluster.timeoutMs, features: [{ name: levelFeature, maxVersionLevel: level }], validateOnly })
+    await this.#ask(updateFeatures, 2, {
+      timeoutMs: this.#cluster.timeoutMs,
+      features: [{ name: levelFeature, maxVersionLevel: level }],
+      validateOnly
+    })
   }
 
   /** Asks any broker; again while there is no controller. @throws BrokerError  for an error of the whole answer */
   async #ask<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): Promise<ResponseToRead<A>> {
     return await retrying(this.#cluster.timeoutMs, async () => {
-      const answer = await (await this.#cluster.any()).ask(api, version, request) as ResponseToRead<A> & { errorCode: number, errorMessage?: string | null }
+      const answer = await (await this.#cluster.any()).ask(api, version, request) as ResponseToRead<A> & {
+        errorCode: number
+        errorMessage?: string | null
+      }
       check(answer.errorCode, answer.errorMessage ?? null)
       return answer
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
 }
 
-type Results = ReadonlyArray<{ readonly name: string, readonly partitions: ReadonlyArray<{ readonly index: number, readonly errorCode: number, readonly errorMessage: string | null }> }>
+type Results = ReadonlyArray<
+  {
+    readonly name: string
+    readonly partitions: ReadonlyArray<
+      { readonly index: number, readonly errorCode: number, readonly errorMessage: string | null }
+    >
+  }
+>
 
 function refuse (topics: Results, allowed: ReadonlySet<number>): void {
   for (const { name, partitions } of topics) {
     for (const { index, errorCode, errorMessage } of partitions) {
-      if (errorCode !== ErrorCode.NONE && !allowed.has(errorCode)) throw new BrokerError(errorCode, `${name}/${index}: ${errorMessage ?? 'refused'}`)
+      if (errorCode !== ErrorCode.NONE && !allowed.has(errorCode)) {
+        throw new BrokerError(errorCode, `${name}/${index}: ${errorMessage ?? 'refused'}`)
+      }
     }
   }
 }

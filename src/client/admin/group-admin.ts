@@ -52,7 +52,11 @@ export interface Group extends Omit<GroupSummary, 'memberCount'> {
 }
 
 /** Where a group goes on in a partition: the offset of the next message that it reads. */
-export interface GroupOffset { readonly topic: string, readonly partition: number, readonly offset: number }
+export interface GroupOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+}
 
 /** Groups that a broker is asked about at once. */
 const groupsAtOnce = 500
@@ -75,9 +79,20 @@ export class GroupAdmin {
         const connection = await this.#cluster.to(coordinator.id)
         const { errorCode, groups } = await connection.ask(listGroups, 5, { typesFilter: ['classic', 'consumer'] })
         check(errorCode)
-        const counts = await countMembers(connection, groups.filter(({ groupType, groupState }) => isClassic(groupType) && groupState !== 'Empty').map(({ groupId }) => groupId))
+        const counts = await countMembers(
+          connection,
+          groups.filter(({ groupType, groupState }) => isClassic(groupType) && groupState !== 'Empty').map((
+            { groupId }
+          ) => groupId)
+        )
         for (const { groupId, groupState, groupType } of groups) {
-          found.set(groupId, { id: groupId, state: groupState, type: groupType.toLowerCase(), coordinator, memberCount: groupState === 'Empty' ? 0 : counts.get(groupId) })
+          found.set(groupId, {
+            id: groupId,
+            state: groupState,
+            type: groupType.toLowerCase(),
+            coordinator,
+            memberCount: groupState === 'Empty' ? 0 : counts.get(groupId)
+          })
         }
       }
       return [...found.values()].sort((a, b) => a.id < b.id ? -1 : 1)
@@ -87,7 +102,9 @@ export class GroupAdmin {
   /** Returns undefined if there is no such group. */
   async find (id: string): Promise<Group | undefined> {
     const found = await this.#askCoordinator(id, async (connection, coordinator) => {
-      const { errorCode, groupState, protocolData, members } = only((await connection.ask(describeGroups, 5, { groups: [id] })).groups)
+      const { errorCode, groupState, protocolData, members } = only(
+        (await connection.ask(describeGroups, 5, { groups: [id] })).groups
+      )
       check(errorCode)
       return {
         id,
@@ -97,7 +114,11 @@ export class GroupAdmin {
         assignor: protocolData,
         members: members.map(({ memberId, groupInstanceId, clientId, clientHost, memberAssignment }) => ({
           // Brokers write the address as Java does.
-          id: memberId, instanceId: groupInstanceId, clientId, host: clientHost.replace(/^\//, ''), assignment: assignedTopics(memberAssignment)
+          id: memberId,
+          instanceId: groupInstanceId,
+          clientId,
+          host: clientHost.replace(/^\//, ''),
+          assignment: assignedTopics(memberAssignment)
         }))
       }
     })
@@ -112,26 +133,45 @@ export class GroupAdmin {
     return await this.#askCoordinator(id, async connection => {
       const { errorCode, topics } = await connection.ask(offsetFetch, 7, { groupId: id, topics: null })
       check(errorCode)
-      return topics.flatMap(({ name, partitions }) => partitions.filter(({ committedOffset }) => committedOffset >= 0).map(({ index, committedOffset, errorCode }) => {
-        check(errorCode)
-        return { topic: name, partition: index, offset: committedOffset }
-      })).sort(byPartition)
+      return topics.flatMap(({ name, partitions }) =>
+        partitions.filter(({ committedOffset }) => committedOffset >= 0).map(
+          ({ index, committedOffset, errorCode }) => {
+            check(errorCode)
+            return { topic: name, partition: index, offset: committedOffset }
+          }
+        )
+      ).sort(byPartition)
     })
   }
 
   /** Commits offsets in place of the members. @throws BrokerError  UNKNOWN_MEMBER_ID and others, if the group has members */
   async commit (id: string, offsets: readonly GroupOffset[]): Promise<void> {
     const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
-      name, partitions: same.map(({ partition, offset }) => ({ index: partition, committedOffset: offset, committedMetadata: '' }))
+      name,
+      partitions: same.map(({ partition, offset }) => ({
+        index: partition,
+        committedOffset: offset,
+        committedMetadata: ''
+      }))
     }))
     await this.#askCoordinator(id, async connection => {
-      refuse((await connection.ask(offsetCommit, 8, { groupId: id, generationIdOrMemberEpoch: noGeneration, memberId: '', topics })).topics)
+      refuse(
+        (await connection.ask(offsetCommit, 8, {
+          groupId: id,
+          generationIdOrMemberEpoch: noGeneration,
+          memberId: '',
+          topics
+        })).topics
+      )
     })
   }
 
   /** @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics */
   async deleteOffsets (id: string, offsets: readonly GroupOffset[]): Promise<void> {
-    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({ name, partitions: same.map(({ partition }) => ({ index: partition })) }))
+    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
+      name,
+      partitions: same.map(({ partition }) => ({ index: partition }))
+    }))
     await this.#askCoordinator(id, async connection => {
       const answer = await connection.ask(offsetDelete, 0, { groupId: id, topics })
       check(answer.errorCode)
@@ -147,7 +187,10 @@ export class GroupAdmin {
     })
   }
 
-  async #askCoordinator<T> (group: string, ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>): Promise<T> {
+  async #askCoordinator<T> (
+    group: string,
+    ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>
+  ): Promise<T> {
     return await this.#retrying(async () => {
       const coordinator = await coordinatorOf(this.#cluster, 'group', group)
       return await ask(await this.#cluster.to(coordinator.id), coordinator)
@@ -157,22 +200,32 @@ export class GroupAdmin {
   /** Repeats `attempt`, within the timeout, while coordinators move, start or cannot be reached. A cluster that does not answer at all is told at once. */
   async #retrying<T> (attempt: (brokers: readonly BrokerInfo[]) => Promise<T>): Promise<T> {
     let known: readonly BrokerInfo[] | undefined = await this.#cluster.brokers()
-    return await retrying(this.#cluster.timeoutMs, async () => {
-      const brokers = known ?? await this.#cluster.brokers()
-      known = undefined
-      return await attempt(brokers)
-    }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION'))
+    return await retrying(
+      this.#cluster.timeoutMs,
+      async () => {
+        const brokers = known ?? await this.#cluster.brokers()
+        known = undefined
+        return await attempt(brokers)
+      },
+      error =>
+        error instanceof ConnectionError ||
+        (error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+    )
   }
 }
 
 const isClassic = (type: string): boolean => type.toLowerCase() === 'classic'
 
-export const byPartition = (a: Omit<GroupOffset, 'offset'>, b: Omit<GroupOffset, 'offset'>): number => a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
+export const byPartition = (a: Omit<GroupOffset, 'offset'>, b: Omit<GroupOffset, 'offset'>): number =>
+  a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1
 
 async function countMembers (connection: Connection, ids: readonly string[]): Promise<Map<string, number>> {
   const counts = new Map<string, number>()
   for (let at = 0; at < ids.length; at += groupsAtOnce) {
-    for (const { errorCode, groupId, members } of (await connection.ask(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups) {
+    for (
+      const { errorCode, groupId, members }
+        of (await connection.ask(describeGroups, 5, { groups: ids.slice(at, at + groupsAtOnce) })).groups
+    ) {
       check(errorCode)
       counts.set(groupId, members.length)
     }
@@ -186,10 +239,19 @@ function only<T> (answers: readonly T[]): T {
   return answers[0]!
 }
 
-function refuse (topics: ReadonlyArray<{ readonly name: string, readonly partitions: ReadonlyArray<{ readonly index: number, readonly errorCode: number }> }>): void {
+function refuse (
+  topics: ReadonlyArray<
+    {
+      readonly name: string
+      readonly partitions: ReadonlyArray<{ readonly index: number, readonly errorCode: number }>
+    }
+  >
+): void {
   for (const { name, partitions } of topics) {
     for (const { index, errorCode } of partitions) {
-      if (errorCode !== ErrorCode.NONE) throw new BrokerError(errorCode, `${name}/${index}: ${new BrokerError(errorCode).message}`)
+      if (errorCode !== ErrorCode.NONE) {
+        throw new BrokerError(errorCode, `${name}/${index}: ${new BrokerError(errorCode).message}`)
+      }
     }
   }
 }

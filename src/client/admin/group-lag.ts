@@ -44,21 +44,40 @@ export async function readLag (cluster: Cluster, positions: readonly Position[],
         continue
       }
       const present = wanted.filter(({ partition }) => topic.partitions[partition] !== undefined)
-      gone.push(...wanted.filter(position => !present.includes(position)).map(({ partition }) => `${name}/${partition}`))
-      const ranges = await cluster.offsets(topic, present.map(({ partition }) => partition).filter(index => topic.partitions[index]!.leader >= 0))
+      gone.push(
+        ...wanted.filter(position => !present.includes(position)).map(({ partition }) => `${name}/${partition}`)
+      )
+      const ranges = await cluster.offsets(
+        topic,
+        present.map(({ partition }) => partition).filter(index => topic.partitions[index]!.leader >= 0)
+      )
       for (const position of present) {
         const range = ranges.get(position.partition)
         // Without a committed offset the consumer's own settings decide where it begins, unless there is nothing to read.
-        const next = range === undefined ? null : position.committed === null ? (range.start === range.end ? range.end : null) : Math.max(position.committed, range.start)
+        const next = range === undefined
+          ? null
+          : position.committed === null
+          ? (range.start === range.end ? range.end : null)
+          : Math.max(position.committed, range.start)
         reads.push(async () => {
-          const age = next === null ? null : await ageOfNext(cluster, topic, position.partition, next, range!.end, nowMs)
+          const age = next === null
+            ? null
+            : await ageOfNext(cluster, topic, position.partition, next, range!.end, nowMs)
           const lag = next === null ? null : age === undefined ? 0 : range!.end - next
-          return { ...position, start: range?.start ?? null, end: range?.end ?? null, lag, lagSeconds: age === undefined ? 0 : age }
+          return {
+            ...position,
+            start: range?.start ?? null,
+            end: range?.end ?? null,
+            lag,
+            lagSeconds: age === undefined ? 0 : age
+          }
         })
       }
     }
     const partitions: PartitionLag[] = []
-    while (reads.length > 0) partitions.push(...await Promise.all(reads.splice(0, readsAtOnce).map(async read => await read())))
+    while (reads.length > 0) {
+      partitions.push(...await Promise.all(reads.splice(0, readsAtOnce).map(async read => await read())))
+    }
     return { partitions: partitions.sort(byPartition), gone: gone.sort() }
   }, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
 }
@@ -71,10 +90,22 @@ const readsAtOnce = 20
 const fetchesMax = 10
 
 /** Seconds since the time of the first message from `offset` on; undefined if there is none; null if nobody can tell. */
-async function ageOfNext (cluster: Cluster, topic: TopicInfo, partition: number, offset: number, end: number, nowMs: number): Promise<number | null | undefined> {
+async function ageOfNext (
+  cluster: Cluster,
+  topic: TopicInfo,
+  partition: number,
+  offset: number,
+  end: number,
+  nowMs: number
+): Promise<number | null | undefined> {
   for (let fetches = 0; offset < end; fetches++) {
     if (fetches === fetchesMax) return null
-    const { partitions: [fetched] } = await fetchBatches(await cluster.to(topic.partitions[partition]!.leader), topic.name, [{ partition, offset }], limits)
+    const { partitions: [fetched] } = await fetchBatches(
+      await cluster.to(topic.partitions[partition]!.leader),
+      topic.name,
+      [{ partition, offset }],
+      limits
+    )
     if (fetched === undefined || fetched.errorCode !== 0 || fetched.records.length === 0) return null
     const [message] = messagesIn({ partition, offset, end, bytes: fetched.records }, () => {})
     if (message !== undefined) return message.timestamp < 0 ? null : Math.max(0, nowMs - message.timestamp) / 1000

@@ -8,7 +8,11 @@ import { retrying } from '../deadlines.ts'
 /** @param total  of partitions, with those that are there */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<void> {
   await retrying(cluster.timeoutMs, async () => {
-    const { results } = await cluster.askSlow(createPartitions, 3, { topics: [{ name: topic, count: total, assignments: null }], timeoutMs: cluster.timeoutMs, validateOnly: false })
+    const { results } = await cluster.askSlow(createPartitions, 3, {
+      topics: [{ name: topic, count: total, assignments: null }],
+      timeoutMs: cluster.timeoutMs,
+      validateOnly: false
+    })
     for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage)
   }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
 }
@@ -18,7 +22,11 @@ export async function addPartitions (cluster: Cluster, topic: string, total: num
  * @returns the first offset that each partition has then
  * @throws BrokerError  for the first partition that refuses; others may have lost their messages
  */
-export async function deleteBelow (cluster: Cluster, topic: string, offsets: ReadonlyMap<number, number>): Promise<Map<number, number>> {
+export async function deleteBelow (
+  cluster: Cluster,
+  topic: string,
+  offsets: ReadonlyMap<number, number>
+): Promise<Map<number, number>> {
   const starts = new Map<number, number>()
   await retrying(cluster.timeoutMs, async inTime => {
     const { partitions } = await inTime(cluster.topic(topic))

@@ -61,12 +61,19 @@ export class TransactionAdmin {
       const found = new Map<string, TransactionInfo>()
       for (const coordinator of await this.#cluster.brokers()) {
         const connection = await this.#cluster.to(coordinator.id)
-        const { errorCode, transactions } = await connection.ask(listTransactions, 1, { statesFilter: states, producerIdsFilter: [] })
+        const { errorCode, transactions } = await connection.ask(listTransactions, 1, {
+          statesFilter: states,
+          producerIdsFilter: []
+        })
         check(errorCode)
         const ids = transactions.map(({ transactionalId }) => transactionalId)
         for (let at = 0; at < ids.length; at += idsAtOnce) {
-          const described = (await connection.ask(describeTransactions, 0, { transactionalIds: ids.slice(at, at + idsAtOnce) })).transactions
-          for (const row of described) if (row.errorCode === ErrorCode.NONE) found.set(row.transactionalId, infoOf(row, coordinator))
+          const described =
+            (await connection.ask(describeTransactions, 0, { transactionalIds: ids.slice(at, at + idsAtOnce) }))
+              .transactions
+          for (const row of described) {
+            if (row.errorCode === ErrorCode.NONE) found.set(row.transactionalId, infoOf(row, coordinator))
+          }
         }
       }
       return [...found.values()].sort((a, b) => a.id < b.id ? -1 : 1)
@@ -85,33 +92,56 @@ export class TransactionAdmin {
 
   /** Brokers name a deleted topic by its id. Returns these ids: a topic that exists may have a name that looks like one. */
   async deletedTopics (transactions: readonly TransactionInfo[]): Promise<Set<string>> {
-    const names = new Set(transactions.flatMap(({ topics }) => topics.map(({ topic }) => topic)).filter(name => topicIdPattern.test(name)))
-    if (names.size > 0) for (const { name } of await this.#retrying(async () => await this.#cluster.existingTopics([...names]))) names.delete(name)
+    const names = new Set(
+      transactions.flatMap(({ topics }) => topics.map(({ topic }) => topic)).filter(name => topicIdPattern.test(name))
+    )
+    if (names.size > 0) {
+      for (const { name } of await this.#retrying(async () => await this.#cluster.existingTopics([...names]))) {
+        names.delete(name)
+      }
+    }
     return names
   }
 
   /** Asks the leaders of all partitions that the transaction takes part in. */
   async held ({ topics, producerId }: TransactionInfo): Promise<HeldPartition[]> {
     return await this.#retrying(async () => {
-      const known = new Map((await this.#cluster.existingTopics(topics.map(({ topic }) => topic))).map(topic => [topic.name, topic]))
+      const known = new Map(
+        (await this.#cluster.existingTopics(topics.map(({ topic }) => topic))).map(topic => [topic.name, topic])
+      )
       const held: HeldPartition[] = []
       for (const { topic: name, partitions } of topics) {
         const topic = known.get(name)
         // Consumers do not read what brokers keep for themselves.
-        const led = topic === undefined || topic.internal ? [] : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)
+        const led = topic === undefined || topic.internal
+          ? []
+          : partitions.filter(index => (topic.partitions[index]?.leader ?? -1) >= 0)
         const first = new Map<number, number>()
         for (const [node, indexes] of Map.groupBy(led, index => topic!.partitions[index]!.leader)) {
-          const answer = await (await this.#cluster.to(node)).ask(describeProducers, 0, { topics: [{ name, partitionIndexes: indexes }] })
+          const answer = await (await this.#cluster.to(node)).ask(describeProducers, 0, {
+            topics: [{ name, partitionIndexes: indexes }]
+          })
           for (const { index, errorCode, activeProducers } of answer.topics.flatMap(({ partitions }) => partitions)) {
             check(errorCode)
-            first.set(index, activeProducers.find(producer => producer.producerId === producerId)?.currentTxnStartOffset ?? -1)
+            first.set(
+              index,
+              activeProducers.find(producer => producer.producerId === producerId)?.currentTxnStartOffset ?? -1
+            )
           }
         }
         const ends = led.length === 0 ? undefined : await this.#cluster.offsetsAt(topic!, led, -1)
-        const stableEnds = led.length === 0 ? undefined : await this.#cluster.offsetsAt(topic!, led, -1, 'read-committed')
+        const stableEnds = led.length === 0
+          ? undefined
+          : await this.#cluster.offsetsAt(topic!, led, -1, 'read-committed')
         for (const partition of partitions) {
           const firstOffset = first.get(partition) ?? -1
-          held.push({ topic: name, partition, firstOffset: firstOffset < 0 ? null : firstOffset, stableEnd: stableEnds?.get(partition) ?? null, end: ends?.get(partition) ?? null })
+          held.push({
+            topic: name,
+            partition,
+            firstOffset: firstOffset < 0 ? null : firstOffset,
+            stableEnd: stableEnds?.get(partition) ?? null,
+            end: ends?.get(partition) ?? null
+          })
         }
       }
       return held
@@ -124,9 +154,16 @@ export class TransactionAdmin {
    *
    * @returns what is left of it: partitions whose leaders do not know it yet
    */
-  async abort ({ id: transactionalId, producerId, producerEpoch, timeoutMs: transactionTimeoutMs }: TransactionInfo): Promise<TransactionInfo | undefined> {
+  async abort (
+    { id: transactionalId, producerId, producerEpoch, timeoutMs: transactionTimeoutMs }: TransactionInfo
+  ): Promise<TransactionInfo | undefined> {
     await new Coordinator(this.#cluster, 'transaction', transactionalId).ask(async connection => {
-      const { errorCode } = await connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs, producerId, producerEpoch })
+      const { errorCode } = await connection.ask(initProducerId, 4, {
+        transactionalId,
+        transactionTimeoutMs,
+        producerId,
+        producerEpoch
+      })
       // It is aborted, but not all partitions can be reached.
       if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) check(errorCode)
     })
@@ -136,11 +173,18 @@ export class TransactionAdmin {
   async #retrying<T> (attempt: () => Promise<T>): Promise<T> {
     // A cluster that does not answer at all is told at once.
     await this.#cluster.brokers()
-    return await retrying(this.#cluster.timeoutMs, attempt, error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry))
+    return await retrying(
+      this.#cluster.timeoutMs,
+      attempt,
+      error => error instanceof ConnectionError || (error instanceof BrokerError && error.canRetry)
+    )
   }
 }
 
-function infoOf (row: ResponseToRead<typeof describeTransactions>['transactions'][number], coordinator: BrokerInfo): TransactionInfo {
+function infoOf (
+  row: ResponseToRead<typeof describeTransactions>['transactions'][number],
+  coordinator: BrokerInfo
+): TransactionInfo {
   const { transactionalId: id, state, producerId, producerEpoch, timeoutMs, startTimeMs, topics } = row
   return {
     id,
@@ -149,7 +193,8 @@ function infoOf (row: ResponseToRead<typeof describeTransactions>['transactions'
     producerEpoch,
     timeoutMs,
     startedMs: startTimeMs < 0 ? null : startTimeMs,
-    topics: topics.map(({ name: topic, partitions }) => ({ topic, partitions: [...partitions].sort((a, b) => a - b) })).sort((a, b) => a.topic < b.topic ? -1 : 1),
+    topics: topics.map(({ name: topic, partitions }) => ({ topic, partitions: [...partitions].sort((a, b) => a - b) }))
+      .sort((a, b) => a.topic < b.topic ? -1 : 1),
     coordinator
   }
 }

@@ -25,20 +25,26 @@ const optionNames = ['brokers', 'timeoutMs', 'clientId'] as const satisfies Read
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function clusterAt (given: RingMQOptions): ClusterOptions {
-  if (typeof given !== 'object' || given === null) throw invalidArgument('options', given, "an object such as { brokers: '127.0.0.1:9092' }")
+  if (typeof given !== 'object' || given === null) {
+    throw invalidArgument('options', given, "an object such as { brokers: '127.0.0.1:9092' }")
+  }
   const options = portedOptions(given, portedToClient)
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   const { brokers, timeoutMs: timeout = usualTimeoutMs, clientId } = options
   const texts = typeof brokers === 'string' ? [brokers] : brokers
   const addresses = Array.isArray(texts) ? texts.flatMap(addressesIn) : []
-  if (addresses.length === 0) throw invalidArgument('brokers', brokers, "an address such as '127.0.0.1:9092', or a list of at least one")
+  if (addresses.length === 0) {
+    throw invalidArgument('brokers', brokers, "an address such as '127.0.0.1:9092', or a list of at least one")
+  }
   const timeoutMs = durationMs(timeout)
   if (timeoutMs === undefined || timeoutMs < 1 || timeoutMs > timeoutMsMax) {
     throw invalidArgument('timeoutMs', timeout, `${allowedDuration}; from 1 to ${timeoutMsMax} ms`)
   }
   const isName = typeof clientId === 'string' && clientId !== '' && Buffer.byteLength(clientId) <= clientIdBytesMax
-  if (clientId !== undefined && !isName) throw invalidArgument('clientId', clientId, `a text of 1 to ${clientIdBytesMax} bytes`)
+  if (clientId !== undefined && !isName) {
+    throw invalidArgument('clientId', clientId, `a text of 1 to ${clientIdBytesMax} bytes`)
+  }
   return { brokers: addresses.map(addressOf), timeoutMs, answerMs: Math.min(timeoutMs, answerMsMax), clientId }
 }
 
@@ -47,7 +53,9 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
  * A text with credentials is refused whole: split at a comma in its password, it could not be masked.
  */
 const addressesIn = (text: unknown): unknown[] =>
-  typeof text === 'string' && !text.includes('@') ? text.split(',').map(part => part.trim()).filter(part => part !== '') : [text]
+  typeof text === 'string' && !text.includes('@')
+    ? text.split(',').map(part => part.trim()).filter(part => part !== '')
+    : [text]
 
 function addressOf (text: unknown): HostPort {
   const address = typeof text === 'string' ? parseAddress(text) ?? parseAddress(`${text}:${usualPort}`) : undefined

@@ -29,11 +29,24 @@ export interface PartitionInfo {
   /** Those that cannot be reached. */
   readonly offline: readonly number[]
 }
-export interface TopicInfo { readonly name: string, readonly id: string, readonly internal: boolean, readonly partitions: readonly PartitionInfo[] }
+export interface TopicInfo {
+  readonly name: string
+  readonly id: string
+  readonly internal: boolean
+  readonly partitions: readonly PartitionInfo[]
+}
 /** A broker, and where clients reach it. */
-export interface BrokerInfo extends HostPort { readonly id: number }
-export interface OffsetRange { readonly start: number, readonly end: number }
-export interface ProducerIdentity { readonly producerId: number, readonly epoch: number }
+export interface BrokerInfo extends HostPort {
+  readonly id: number
+}
+export interface OffsetRange {
+  readonly start: number
+  readonly end: number
+}
+export interface ProducerIdentity {
+  readonly producerId: number
+  readonly epoch: number
+}
 
 export interface ClusterOptions {
   readonly brokers: readonly HostPort[]
@@ -93,7 +106,9 @@ export class Cluster {
   async any (): Promise<Connection> {
     const open = [...this.#connections.values()].filter(({ isOpen }) => isOpen).map(({ address }) => address)
     // A broker that hangs takes connections all the same: where one broke is the last place to go to.
-    const [broken, others] = [true, false].map(wanted => [...this.#bootstrap, ...this.#nodes.values()].filter(address => this.#isBroken(address) === wanted)) as [HostPort[], HostPort[]]
+    const [broken, others] = [true, false].map(wanted =>
+      [...this.#bootstrap, ...this.#nodes.values()].filter(address => this.#isBroken(address) === wanted)
+    ) as [HostPort[], HostPort[]]
     let failure: unknown
     for (const address of [...open, ...others, ...broken]) {
       try {
@@ -129,7 +144,10 @@ export class Cluster {
    * @param node  the broker to ask; any by default
    */
   async askSlow<A extends AnyApi> (
-    api: A, version: number, request: RequestToWrite<A>, node?: number
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    node?: number
   ): Promise<ResponseToRead<A>> {
     const { address, namedAs } = node === undefined ? { address: (await this.any()).address } : this.#addressOf(node)
     const connection = await this.#openApart(address, { silenceMs: this.timeoutMs, node: namedAs })
@@ -173,8 +191,15 @@ export class Cluster {
     return connection.opened()
   }
 
-  async #metadata (names: readonly string[] | null, create = false, connection?: Connection): Promise<ResponseToRead<typeof metadata>> {
-    const answer = await (connection ?? await this.any()).ask(metadata, 12, { topics: names?.map(name => ({ name })) ?? null, allowAutoTopicCreation: create })
+  async #metadata (
+    names: readonly string[] | null,
+    create = false,
+    connection?: Connection
+  ): Promise<ResponseToRead<typeof metadata>> {
+    const answer = await (connection ?? await this.any()).ask(metadata, 12, {
+      topics: names?.map(name => ({ name })) ?? null,
+      allowAutoTopicCreation: create
+    })
     this.#nodes = new Map(answer.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
     return answer
   }
@@ -191,21 +216,38 @@ export class Cluster {
 
   /** Those of the named topics that exist. @param connection  to the broker whose view counts; any by default */
   async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
-    return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode)).map(topicInfo)
+    return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode))
+      .map(topicInfo)
   }
 
   /** One topic with a leader for each partition; waits, within the timeout, for one that was created just now. */
   async topic (name: string, create = false): Promise<TopicInfo> {
-    return retrying(this.timeoutMs, async () => {
-      const [topic] = await this.topics([name], create)
-      if (topic === undefined) throw topicError(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-      if (topic.partitions.length === 0 || topic.partitions.some(({ leader }) => leader < 0)) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
-      return topic
-    }, error => error instanceof BrokerError && (error.code === 'LEADER_NOT_AVAILABLE' || (create && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')))
+    return retrying(
+      this.timeoutMs,
+      async () => {
+        const [topic] = await this.topics([name], create)
+        if (topic === undefined) throw topicError(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        if (topic.partitions.length === 0 || topic.partitions.some(({ leader }) => leader < 0)) {
+          throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
+        }
+        return topic
+      },
+      error =>
+        error instanceof BrokerError &&
+        (error.code === 'LEADER_NOT_AVAILABLE' || (create && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'))
+    )
   }
 
-  async createTopic (name: string, partitions: number, replicas: number, settings: ReadonlyArray<{ name: string, value: string }> = []): Promise<void> {
-    const answer = await this.askSlow(createTopics, 7, { topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }], timeoutMs: this.timeoutMs })
+  async createTopic (
+    name: string,
+    partitions: number,
+    replicas: number,
+    settings: ReadonlyArray<{ name: string, value: string }> = []
+  ): Promise<void> {
+    const answer = await this.askSlow(createTopics, 7, {
+      topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }],
+      timeoutMs: this.timeoutMs
+    })
     for (const topic of answer.topics) checkTopic(name, topic.errorCode, topic.errorMessage)
   }
 
@@ -217,19 +259,30 @@ export class Cluster {
   /** The settings that were made for this topic alone. */
   async topicSettings (name: string): Promise<Array<{ name: string, value: string }>> {
     const topicSource = 1
-    const answer = await (await this.any()).ask(describeConfigs, 4, { resources: [{ resourceType: topicResource, resourceName: name }] })
+    const answer = await (await this.any()).ask(describeConfigs, 4, {
+      resources: [{ resourceType: topicResource, resourceName: name }]
+    })
     return answer.results.flatMap(result => {
       checkTopic(name, result.errorCode, result.errorMessage)
-      return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({ name, value: value ?? '' }))
+      return result.configs.filter(({ configSource }) => configSource === topicSource).map(({ name, value }) => ({
+        name,
+        value: value ?? ''
+      }))
     })
   }
 
   /** Changes some settings of a topic, all or none. A value of null brings back the default. */
-  async alterTopicSettings (topic: string, changes: ReadonlyArray<{ name: string, value: string | null }>): Promise<void> {
+  async alterTopicSettings (
+    topic: string,
+    changes: ReadonlyArray<{ name: string, value: string | null }>
+  ): Promise<void> {
     const [set, remove] = [0, 1]
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
     await retrying(this.timeoutMs, async () => {
-      const answer = await (await this.any()).ask(incrementalAlterConfigs, 1, { resources: [{ resourceType: topicResource, resourceName: topic, configs }], validateOnly: false })
+      const answer = await (await this.any()).ask(incrementalAlterConfigs, 1, {
+        resources: [{ resourceType: topicResource, resourceName: topic, configs }],
+        validateOnly: false
+      })
       for (const { errorCode, errorMessage } of answer.resources) checkTopic(topic, errorCode, errorMessage)
     }, error => error instanceof BrokerError && error.code === 'NOT_CONTROLLER')
   }
@@ -237,12 +290,18 @@ export class Cluster {
   /** Largest record batch that a topic takes. */
   async messageBytesMax (name: string): Promise<number> {
     const configurationKeys = ['max.message.bytes']
-    const answer = await (await this.any()).ask(describeConfigs, 4, { resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }] })
+    const answer = await (await this.any()).ask(describeConfigs, 4, {
+      resources: [{ resourceType: topicResource, resourceName: name, configurationKeys }]
+    })
     return Number(answer.results[0]?.configs[0]?.value ?? usualMessageBytesMax)
   }
 
   /** One topic, and the offsets of the partitions that `choose` returns. If a leader has just changed, asks again within the timeout. */
-  async topicWithOffsets (name: string, choose: (topic: TopicInfo) => readonly number[], isolation?: Isolation): Promise<{ topic: TopicInfo, offsets: Map<number, OffsetRange> }> {
+  async topicWithOffsets (
+    name: string,
+    choose: (topic: TopicInfo) => readonly number[],
+    isolation?: Isolation
+  ): Promise<{ topic: TopicInfo, offsets: Map<number, OffsetRange> }> {
     return await retrying(this.timeoutMs, async () => {
       const topic = (await this.topics([name]))[0]!
       return { topic, offsets: await this.offsets(topic, choose(topic), isolation) }
@@ -250,8 +309,15 @@ export class Cluster {
   }
 
   /** First offset and end (exclusive) of each asked partition: with `read-committed` the first offset of what is still open. */
-  async offsets (topic: TopicInfo, partitions: readonly number[], isolation?: Isolation): Promise<Map<number, OffsetRange>> {
-    const [starts, ends] = [await this.offsetsAt(topic, partitions, -2), await this.offsetsAt(topic, partitions, -1, isolation)]
+  async offsets (
+    topic: TopicInfo,
+    partitions: readonly number[],
+    isolation?: Isolation
+  ): Promise<Map<number, OffsetRange>> {
+    const [starts, ends] = [
+      await this.offsetsAt(topic, partitions, -2),
+      await this.offsetsAt(topic, partitions, -1, isolation)
+    ]
     return new Map(partitions.map(index => [index, { start: starts.get(index) ?? 0, end: ends.get(index) ?? 0 }]))
   }
 
@@ -259,12 +325,20 @@ export class Cluster {
    * The offset of each partition's first record from `timestamp` (milliseconds since 1970) or later, -1 where there is none.
    * @param timestamp  or -1 for the end, exclusive; -2 for the first offset
    */
-  async offsetsAt (topic: TopicInfo, partitions: readonly number[], timestamp: number, isolation: Isolation = 'read-uncommitted'): Promise<Map<number, number>> {
+  async offsetsAt (
+    topic: TopicInfo,
+    partitions: readonly number[],
+    timestamp: number,
+    isolation: Isolation = 'read-uncommitted'
+  ): Promise<Map<number, number>> {
     const found = new Map<number, number>()
     for (const [node, indexes] of Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)) {
       for (let at = 0; at < indexes.length; at += offsetsAtOnce) {
         const asked = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
-        const answer = await (await this.to(node)).ask(listOffsets, 6, { isolationLevel: isolationLevels[isolation], topics: [{ name: topic.name, partitions: asked }] })
+        const answer = await (await this.to(node)).ask(listOffsets, 6, {
+          isolationLevel: isolationLevels[isolation],
+          topics: [{ name: topic.name, partitions: asked }]
+        })
         for (const partition of answer.topics.flatMap(({ partitions }) => partitions)) {
           checkTopic(topic.name, partition.errorCode)
           found.set(partition.index, partition.offset)
@@ -295,10 +369,22 @@ const absent = new Set<number>([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.
 
 function topicInfo (topic: ResponseToRead<typeof metadata>['topics'][number]): TopicInfo {
   checkTopic(topic.name ?? dashed(topic.topicId), topic.errorCode)
-  const partitions = topic.partitions.map(({ index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }) => ({
-    index, leader: leaderId, leaderEpoch, replicas: replicaNodes, inSync: isrNodes, offline: offlineReplicas
+  const partitions = topic.partitions.map((
+    { index, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }
+  ) => ({
+    index,
+    leader: leaderId,
+    leaderEpoch,
+    replicas: replicaNodes,
+    inSync: isrNodes,
+    offline: offlineReplicas
   }))
-  return { name: topic.name ?? '', id: dashed(topic.topicId), internal: topic.isInternal, partitions: partitions.sort((a, b) => a.index - b.index) }
+  return {
+    name: topic.name ?? '',
+    id: dashed(topic.topicId),
+    internal: topic.isInternal,
+    partitions: partitions.sort((a, b) => a.index - b.index)
+  }
 }
 
 /** As other tools write a UUID. */

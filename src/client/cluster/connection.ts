@@ -107,7 +107,13 @@ export class Connection {
       if (this.#failure !== undefined) return reject(this.#failure)
       const correlationId = this.#send(api, version, request)
       const deadlineMs = this.#beginToWait()
-      this.#waiting.push({ correlationId, read: reader => readResponse(reader, api, version), resolve, reject, deadlineMs })
+      this.#waiting.push({
+        correlationId,
+        read: reader => readResponse(reader, api, version),
+        resolve,
+        reject,
+        deadlineMs
+      })
     })
   }
 
@@ -171,7 +177,12 @@ export class Connection {
     this.#checkAt(nextMs)
   }
 
-  #send<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>, written?: (error?: Error | null) => void): number {
+  #send<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    written?: (error?: Error | null) => void
+  ): number {
     const correlationId = this.#correlationId = (this.#correlationId + 1) & 0x7fffffff
     try {
       writeRequest(this.#writer, api, version, { correlationId, clientId: this.#clientId }, request)
@@ -237,6 +248,11 @@ export class Connection {
     this.#socket.destroy()
     this.#pieces = []
     for (const { reject } of this.#waiting.splice(0)) reject(failure)
-    if (connectionClosed.hasSubscribers) connectionClosed.publish({ address: formatAddress(this.address), error: failure instanceof ClosedError ? undefined : failure })
+    if (connectionClosed.hasSubscribers) {
+      connectionClosed.publish({
+        address: formatAddress(this.address),
+        error: failure instanceof ClosedError ? undefined : failure
+      })
+    }
   }
 }

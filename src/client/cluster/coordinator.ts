@@ -14,7 +14,9 @@ const keyNames = { group: 'group', transaction: 'transactional id' } as const
 
 /** Finds the coordinator; once, without trying again. */
 export async function coordinatorOf (cluster: Cluster, kind: keyof typeof keyTypes, key: string): Promise<BrokerInfo> {
-  const [found] = (await (await cluster.any()).ask(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] })).coordinators
+  const [found] =
+    (await (await cluster.any()).ask(findCoordinator, 4, { keyType: keyTypes[kind], coordinatorKeys: [key] }))
+      .coordinators
   if (found === undefined) throw new BrokerError(ErrorCode.UNKNOWN_SERVER_ERROR, 'the answer is empty')
   if (found.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
     const reason = found.errorMessage === null ? '' : `: ${found.errorMessage}`
@@ -41,7 +43,10 @@ export class Coordinator {
    * Asks the coordinator; if it has moved or cannot be reached, whoever coordinates then, within the timeout. What is asked must bear to be done twice.
    * @param ask  throws for an error in the answer
    */
-  async ask<T> (ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>, timeoutMs = this.#cluster.timeoutMs): Promise<T> {
+  async ask<T> (
+    ask: (connection: Connection, coordinator: BrokerInfo) => Promise<T>,
+    timeoutMs = this.#cluster.timeoutMs
+  ): Promise<T> {
     return await retrying(timeoutMs, async inTime => {
       const known = this.#known ??= this.#find()
       let coordinator: BrokerInfo | undefined

@@ -25,12 +25,22 @@ const delayedMessages: OwnFeature = { name: 'delayed messages', level: pendingLe
 export const orderedMessages: OwnFeature = { name: 'ordered messages', level: slotsLevel }
 
 /** Asks by one of these APIs. @throws BrokerError  UNSUPPORTED_VERSION, if the broker does not know it */
-export async function askOwn<A extends AnyApi> (connection: Connection, api: A, request: RequestToWrite<A>, feature = delayedMessages): Promise<ResponseToRead<A>> {
+export async function askOwn<A extends AnyApi> (
+  connection: Connection,
+  api: A,
+  request: RequestToWrite<A>,
+  feature = delayedMessages
+): Promise<ResponseToRead<A>> {
   try {
     return await connection.ask(api, 0, request)
   } catch (error) {
-    if (!(error instanceof ConnectionError && error.code === 'ENDED') || await mayKnow(connection.address, feature)) throw error
-    throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, `${formatAddress(connection.address)} has no ${feature.name}: it is not RingMQ, or an earlier version`)
+    if (!(error instanceof ConnectionError && error.code === 'ENDED') || await mayKnow(connection.address, feature)) {
+      throw error
+    }
+    throw new BrokerError(
+      ErrorCode.UNSUPPORTED_VERSION,
+      `${formatAddress(connection.address)} has no ${feature.name}: it is not RingMQ, or an earlier version`
+    )
   }
 }
 
@@ -38,7 +48,10 @@ export async function askOwn<A extends AnyApi> (connection: Connection, api: A, 
 async function mayKnow (address: HostPort, { level }: OwnFeature): Promise<boolean> {
   const connection = new Connection(address, { silenceMs: versionsMsMax })
   try {
-    const { supportedFeatures } = await connection.ask(apiVersions, 3, { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' })
+    const { supportedFeatures } = await connection.ask(apiVersions, 3, {
+      clientSoftwareName: 'ringmq',
+      clientSoftwareVersion: '1'
+    })
     return supportedFeatures.some(({ name, maxVersion }) => name === levelFeature && maxVersion >= level)
   } catch {
     return true

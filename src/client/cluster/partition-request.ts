@@ -18,14 +18,23 @@ interface PartitionQuestion {
  * @returns undefined if the topic was deleted, even if there is another of its name
  */
 export async function askPartition<A extends AnyApi> (
-  router: TopicRouter, api: A, topic: KnownTopic, partition: PartitionQuestion, more: Partial<RequestToWrite<A>> = {},
+  router: TopicRouter,
+  api: A,
+  topic: KnownTopic,
+  partition: PartitionQuestion,
+  more: Partial<RequestToWrite<A>> = {},
   outage?: Outage
 ): Promise<PartitionAnswer<A> | undefined> {
   try {
     return await router.askLeader(topic.name, partition.index, true, async (connection, { id }) => {
       if (id !== topic.id) return undefined
-      const request = { ...more, topics: [{ topicId: id.replaceAll('-', ''), partitions: [partition] }] } as RequestToWrite<A>
-      const { topics } = await askOwn(connection, api, request) as { topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionAnswer<A>> }> }
+      const request = {
+        ...more,
+        topics: [{ topicId: id.replaceAll('-', ''), partitions: [partition] }]
+      } as RequestToWrite<A>
+      const { topics } = await askOwn(connection, api, request) as {
+        topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionAnswer<A>> }>
+      }
       const answer = topics[0]!.partitions[0]!
       checkTopic(topic.name, answer.errorCode, answer.errorMessage)
       return answer

@@ -56,11 +56,16 @@ export class TopicRouter {
     const startedMs = systemClock.monotonicMs()
     const topic = await retrying(this.cluster.timeoutMs, async inTime => {
       const [info] = await inTime(this.cluster.topics([name], create))
-      if (info === undefined || info.partitions.length === 0) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      if (info === undefined || info.partitions.length === 0) {
+        throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      }
       return { ...info, bytesMax: await inTime(this.cluster.messageBytesMax(name)) }
-    }, error => isRetriable(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax)).catch(error => {
-      throw isUnknown(error) ? new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${name}`, false) : error
-    })
+    }, error => isRetriable(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax))
+      .catch(error => {
+        throw isUnknown(error)
+          ? new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${name}`, false)
+          : error
+      })
     this.learn(topic)
     return topic
   }
@@ -74,7 +79,11 @@ export class TopicRouter {
 
   /** Asks the cluster for the topic whose id begins so: it may be one that this client never used. Undefined: there is none. */
   async findByPrefix (prefix: string): Promise<KnownTopic | undefined> {
-    this.#list ??= retrying(this.cluster.timeoutMs, async inTime => await inTime(this.cluster.topics(null))).finally(() => { this.#list = undefined })
+    this.#list ??= retrying(this.cluster.timeoutMs, async inTime => await inTime(this.cluster.topics(null))).finally(
+      () => {
+        this.#list = undefined
+      }
+    )
     const found = (await this.#list).find(({ id }) => id.startsWith(prefix))
     if (found === undefined) return undefined
     const topic = await this.find(found.name, false)
@@ -90,7 +99,11 @@ export class TopicRouter {
   }
 
   /** The connection to a partition's leader, once. @param isAgain  what is remembered has proved wrong */
-  async leaderOf (name: string, partition: number, isAgain: boolean): Promise<{ connection: Connection, topic: KnownTopic }> {
+  async leaderOf (
+    name: string,
+    partition: number,
+    isAgain: boolean
+  ): Promise<{ connection: Connection, topic: KnownTopic }> {
     const topic = (isAgain ? undefined : this.get(name)) ?? await this.find(name, false)
     const leader = topic.partitions[partition]?.leader ?? -1
     if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
@@ -111,11 +124,17 @@ export class TopicRouter {
     outage?: Outage
   ): Promise<T> {
     let attempts = 0
-    return await retrying(this.cluster.timeoutMs, async inTime => {
-      const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0))
-      return await inTime(ask(connection, topic))
-    }, error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error), outage)
+    return await retrying(
+      this.cluster.timeoutMs,
+      async inTime => {
+        const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0))
+        return await inTime(ask(connection, topic))
+      },
+      error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error),
+      outage
+    )
   }
 }
 
-const isUnknown = (error: unknown): boolean => error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+const isUnknown = (error: unknown): boolean =>
+  error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'

@@ -33,14 +33,28 @@ export interface ProduceOptions {
 }
 
 /** Sends one batch to one partition. With acks 0 there is no answer and the result is undefined. */
-export async function produceBatch (connection: Connection, options: ProduceOptions, batch: Uint8Array): Promise<ProduceResult | undefined> {
-  const { topic, partition, acks, timeoutMs, transactionalId, version = produceVersion, countsDuplicates = false } = options
-  const request = { transactionalId: transactionalId ?? null, acks, timeoutMs, countsDuplicates, topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }] }
+export async function produceBatch (
+  connection: Connection,
+  options: ProduceOptions,
+  batch: Uint8Array
+): Promise<ProduceResult | undefined> {
+  const { topic, partition, acks, timeoutMs, transactionalId, version = produceVersion, countsDuplicates = false } =
+    options
+  const request = {
+    transactionalId: transactionalId ?? null,
+    acks,
+    timeoutMs,
+    countsDuplicates,
+    topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }]
+  }
   if (acks === 0) return await connection.tell(produce, version, request) as undefined
   return (await connection.ask(produce, version, request)).topics[0]?.partitions[0]
 }
 
-export interface FetchPosition { readonly partition: number, readonly offset: number }
+export interface FetchPosition {
+  readonly partition: number
+  readonly offset: number
+}
 
 export interface FetchedPartition {
   readonly topic: string
@@ -61,7 +75,12 @@ export interface FetchLimits {
 const none = new Uint8Array(0)
 
 /** Reads partitions of one topic, without a session. */
-export async function fetchBatches (connection: Connection, topic: string, positions: readonly FetchPosition[], limits: FetchLimits): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
+export async function fetchBatches (
+  connection: Connection,
+  topic: string,
+  positions: readonly FetchPosition[],
+  limits: FetchLimits
+): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
   return await fetchTopics(connection, new Map([[topic, positions]]), limits)
 }
 
@@ -69,14 +88,38 @@ export async function fetchBatches (connection: Connection, topic: string, posit
  * Reads partitions of several topics, without a session. The first that holds anything gets at least one batch, however large that is.
  * @param ids  with them the broker refuses to read a later topic of the same name
  */
-export async function fetchTopics (connection: Connection, topics: ReadonlyMap<string, readonly FetchPosition[]>, { partitionMaxBytes, isolation = 'read-uncommitted', ...limits }: FetchLimits, ids?: TopicIds): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
-  const asked = Array.from(topics, ([name, positions]) => ({ name, topicId: ids?.get(name) ?? zeroUuid, partitions: positions.map(({ partition, offset }) => ({ index: partition, fetchOffset: offset, partitionMaxBytes })) }))
+export async function fetchTopics (
+  connection: Connection,
+  topics: ReadonlyMap<string, readonly FetchPosition[]>,
+  { partitionMaxBytes, isolation = 'read-uncommitted', ...limits }: FetchLimits,
+  ids?: TopicIds
+): Promise<{ errorCode: number, partitions: FetchedPartition[] }> {
+  const asked = Array.from(topics, ([name, positions]) => ({
+    name,
+    topicId: ids?.get(name) ?? zeroUuid,
+    partitions: positions.map(({ partition, offset }) => ({
+      index: partition,
+      fetchOffset: offset,
+      partitionMaxBytes
+    }))
+  }))
   const names = new Map(asked.map(({ topicId, name }) => [topicId, name]))
   const isById = !names.has(zeroUuid)
-  const { errorCode, topics: answered } = await connection.ask(fetch, isById ? fetchVersions.byId : fetchVersions.byName, { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: asked })
-  const partitions = answered.flatMap(({ name, topicId, partitions }) => partitions.map(({ index: partition, errorCode, records, abortedTransactions }) => {
-    if ((abortedTransactions?.length ?? 0) > 0) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, 'this is not RingMQ, which leaves out what was aborted: messages that were not committed would be shown')
-    return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none }
-  }))
+  const { errorCode, topics: answered } = await connection.ask(
+    fetch,
+    isById ? fetchVersions.byId : fetchVersions.byName,
+    { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: asked }
+  )
+  const partitions = answered.flatMap(({ name, topicId, partitions }) =>
+    partitions.map(({ index: partition, errorCode, records, abortedTransactions }) => {
+      if ((abortedTransactions?.length ?? 0) > 0) {
+        throw new BrokerError(
+          ErrorCode.UNSUPPORTED_VERSION,
+          'this is not RingMQ, which leaves out what was aborted: messages that were not committed would be shown'
+        )
+      }
+      return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none }
+    })
+  )
   return { errorCode, partitions }
 }

@@ -58,7 +58,7 @@ export class AssignmentOffsets {
 
   /** Lets partitions go on at these offsets, with every message from there on. */
   async seek (offsets: readonly NextOffset[]): Promise<void> {
-    if (!this.#options.commits) for (const next of offsets) this.#seeks.set(partitionName(next), next)
+    if (!this.#options.commits) { for (const next of offsets) this.#seeks.set(partitionName(next), next) }
     await this.#moveTo(offsets)
   }
 
@@ -72,7 +72,7 @@ export class AssignmentOffsets {
 
   async #moveTo (offsets: readonly NextOffset[]): Promise<void> {
     const { commits, onError } = this.#options
-    if (!commits) for (const next of offsets) this.#positions.set(partitionName(next), next)
+    if (!commits) { for (const next of offsets) this.#positions.set(partitionName(next), next) }
     else if (offsets.length > 0) {
       await outlastOutage(async () => await this.#member.commit(this.#generation, offsets), onError, this.giveUp)
     }

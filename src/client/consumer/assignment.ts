@@ -12,9 +12,15 @@ import { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'
 
 /** Partitions of a topic that a consumer has. */
-export interface AssignedTopic { readonly topic: string, readonly partitions: readonly number[] }
+export interface AssignedTopic {
+  readonly topic: string
+  readonly partitions: readonly number[]
+}
 
-export interface AssignedPartition { readonly topic: string, readonly partition: number }
+export interface AssignedPartition {
+  readonly topic: string
+  readonly partition: number
+}
 
 export function partitionsOf (topics: readonly AssignedTopic[]): AssignedPartition[] {
   return topics.flatMap(({ topic, partitions }) => partitions.map(partition => ({ topic, partition })))
@@ -23,7 +29,8 @@ export function partitionsOf (topics: readonly AssignedTopic[]): AssignedPartiti
 /** Returns the topics by name; none for a member that was given nothing; undefined if the bytes are something else. */
 export function assignedTopics (bytes: Uint8Array): AssignedTopic[] | undefined {
   const topics = read(bytes, 6, reader => ({
-    topic: reader.string(), partitions: Array.from({ length: reader.count(4) }, () => reader.int32()).sort((a, b) => a - b)
+    topic: reader.string(),
+    partitions: Array.from({ length: reader.count(4) }, () => reader.int32()).sort((a, b) => a - b)
   }))
   return topics?.sort((a, b) => a.topic < b.topic ? -1 : 1)
 }
@@ -43,7 +50,8 @@ function read<T> (bytes: Uint8Array, topicBytesMin: number, readTopic: (reader: 
   }
 }
 
-export const subscriptionBytes = (topics: readonly string[]): Uint8Array => write(topics, (writer, topic) => writer.string(topic))
+export const subscriptionBytes = (topics: readonly string[]): Uint8Array =>
+  write(topics, (writer, topic) => writer.string(topic))
 
 export function assignmentBytes (topics: readonly AssignedTopic[]): Uint8Array {
   return write(topics, (writer, { topic, partitions }) => {

@@ -46,7 +46,9 @@ export class PortionWork implements ReadingWork {
     for (const offset of next) this.#given.set(partitionName(offset), offset)
     const given = [...this.#given.values()]
     const commit = async (last?: ConsumedMessage<unknown, unknown>): Promise<void> => {
-      await this.#commit(last === undefined ? given : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }])
+      await this.#commit(
+        last === undefined ? given : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }]
+      )
     }
     this.#size.begin()
     try {
@@ -62,6 +64,8 @@ export class PortionWork implements ReadingWork {
   async #commit (offsets: readonly NextOffset[]): Promise<void> {
     if (offsets.length === 0) return
     await this.#reading.offsets.commit(offsets)
-    for (const next of offsets) if (this.#given.get(partitionName(next)) === next) this.#given.delete(partitionName(next))
+    for (const next of offsets) {
+      if (this.#given.get(partitionName(next)) === next) this.#given.delete(partitionName(next))
+    }
   }
 }

@@ -80,9 +80,9 @@ export interface ReadingWork {
   /** Most messages in the next portion, if that is less than the consumer's limit. */
   readonly messagesMax?: number
   /** Resolves when it takes the next portion. */
-  process (portion: Portion): Promise<void>
+  process(portion: Portion): Promise<void>
   /** Resolves when nothing is under way any more, and the offsets of what is done are committed. */
-  finish? (): Promise<void>
+  finish?(): Promise<void>
 }
 
 export type BeginWork = (reading: Reading) => ReadingWork
@@ -131,7 +131,12 @@ export class ConsumerLoop {
   async #serve (generation: Generation): Promise<void> {
     const { stop } = this.#signals
     const until = AbortSignal.any([generation.over, stop])
-    const offsets = new AssignmentOffsets(this.#member, generation, this.#options, AbortSignal.any([generation.lost, stop]))
+    const offsets = new AssignmentOffsets(
+      this.#member,
+      generation,
+      this.#options,
+      AbortSignal.any([generation.lost, stop])
+    )
     try {
       while (!until.aborted) {
         try {
@@ -153,11 +158,18 @@ export class ConsumerLoop {
 
   async #presentIds ({ topics }: Generation): Promise<TopicIds> {
     const { cluster } = this.#router
-    return idsOf(await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(topicsOf(topics)))))
+    return idsOf(
+      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics(topicsOf(topics))))
+    )
   }
 
   /** Reads from the committed offsets on. @param present  those of its topics that still exist */
-  async #read (generation: Generation, offsets: AssignmentOffsets, present: TopicIds, until: AbortSignal): Promise<void> {
+  async #read (
+    generation: Generation,
+    offsets: AssignmentOffsets,
+    present: TopicIds,
+    until: AbortSignal
+  ): Promise<void> {
     const { isolation, messagesMax, onError } = this.#options
     const { expired } = this.#signals
     await untilAborted(this.#assign(generation, offsets), expired)
@@ -169,10 +181,22 @@ export class ConsumerLoop {
     const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds: generation.topicIds }
     const feed = new MessageFeed(cluster, starts, feedOptions, offsets.finished)
     const [failed, interrupted] = [new AbortController(), new AbortController()]
-    const context = { signal: AbortSignal.any([until, failed.signal]), abandoned: AbortSignal.any([generation.lost, expired]) }
+    const context = {
+      signal: AbortSignal.any([until, failed.signal]),
+      abandoned: AbortSignal.any([generation.lost, expired])
+    }
     const over = AbortSignal.any([context.signal, interrupted.signal])
     setMaxListeners(0, over, context.signal, context.abandoned) // each message under way may listen
-    const work = this.#begin({ generation, member: this.#member, feed, offsets, context, turns: this.#turns, over, expired })
+    const work = this.#begin({
+      generation,
+      member: this.#member,
+      feed,
+      offsets,
+      context,
+      turns: this.#turns,
+      over,
+      expired
+    })
     const unfollow = this.#followControl(feed, () => interrupted.abort())
     try {
       for (;;) {
@@ -207,7 +231,9 @@ export class ConsumerLoop {
     }
     follow()
     control.listeners.add(follow)
-    return () => { control.listeners.delete(follow) }
+    return () => {
+      control.listeners.delete(follow)
+    }
   }
 
   async #seek ({ topics }: Generation, offsets: AssignmentOffsets): Promise<void> {
@@ -243,7 +269,9 @@ export class ConsumerLoop {
       const known = this.#known.get(topic)!
       return wholeTopics.includes(topic) || present.get(topic) !== idOf(known) || partition >= known.partitions.length
     }
-    const atEnd = start === 'earliest' ? [] : partitions.filter(one => !committed.has(partitionName(one)) && !isWhole(one))
+    const atEnd = start === 'earliest'
+      ? []
+      : partitions.filter(one => !committed.has(partitionName(one)) && !isWhole(one))
     if (atEnd.length > 0) {
       // Whoever reads next has to begin here too, or it would miss what comes meanwhile.
       const ends = await this.#ends(atEnd)
@@ -256,7 +284,13 @@ export class ConsumerLoop {
   async #ends (partitions: readonly AssignedPartition[]): Promise<NextOffset[]> {
     const ends: NextOffset[] = []
     for (const [topic, same] of Map.groupBy(partitions, ({ topic }) => topic)) {
-      const offsets = await findOffsets(this.#router.cluster, topic, same.map(({ partition }) => partition), 'latest', this.#options.isolation)
+      const offsets = await findOffsets(
+        this.#router.cluster,
+        topic,
+        same.map(({ partition }) => partition),
+        'latest',
+        this.#options.isolation
+      )
       for (const [partition, offset] of offsets) ends.push({ topic, partition, offset })
     }
     return ends
@@ -264,4 +298,5 @@ export class ConsumerLoop {
 }
 
 /** A topic that was made anew needs a generation of its own: it has other offsets, and may have other partitions. */
-const hasNewTopic = ({ topicIds }: Generation, present: TopicIds): boolean => [...present].some(([name, id]) => topicIds.get(name) !== id)
+const hasNewTopic = ({ topicIds }: Generation, present: TopicIds): boolean =>
+  [...present].some(([name, id]) => topicIds.get(name) !== id)

@@ -53,7 +53,9 @@ export interface ConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOpti
 }
 
 /** Options of `client.transactionalConsumer()`. */
-export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value>, TransactionIdOptions {
+export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer>
+  extends GroupOptions<Key, Value>, TransactionIdOptions
+{
   /**
    * Names this process, such as `billing-1`: after a crash the next one with this name goes on at once. By default it is random: then the
    * `sessionTimeout` has to pass, and the `timeout` of what the crash left open.
@@ -62,7 +64,16 @@ export interface TransactionalConsumerOptions<Key = Buffer, Value = Buffer> exte
 }
 
 const groupOptionNames = [
-  'group', 'topics', 'start', 'maxMessages', 'retries', 'sessionTimeout', 'rebalanceTimeout', 'onError', 'onAssigned', 'onRevoked',
+  'group',
+  'topics',
+  'start',
+  'maxMessages',
+  'retries',
+  'sessionTimeout',
+  'rebalanceTimeout',
+  'onError',
+  'onAssigned',
+  'onRevoked',
   'deserializers'
 ] as const satisfies ReadonlyArray<keyof GroupOptions>
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
@@ -74,19 +85,37 @@ export const usualRebalanceMs = 60_000
 const timeoutMsMax = 2 ** 31 - 1
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function loopOptions (given: GroupOptions<unknown, unknown>, moreNames: readonly string[], isolation: Isolation = 'read-committed', rebalanceMs = usualRebalanceMs): ConsumerLoopOptions {
-  if (typeof given !== 'object' || given === null) throw invalidArgument('options', given, "an object such as { group: 'billing', topics: ['orders'] }")
+export function loopOptions (
+  given: GroupOptions<unknown, unknown>,
+  moreNames: readonly string[],
+  isolation: Isolation = 'read-committed',
+  rebalanceMs = usualRebalanceMs
+): ConsumerLoopOptions {
+  if (typeof given !== 'object' || given === null) {
+    throw invalidArgument('options', given, "an object such as { group: 'billing', topics: ['orders'] }")
+  }
   const options = portedOptions(given, portedToGroup)
   const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])
   if (problem !== undefined) throw problem
-  const { group, topics, start = 'earliest', maxMessages = usualMessagesMax, retries = usualRetries, sessionTimeout = usualSessionMs, onAssigned, onRevoked } = options
+  const {
+    group,
+    topics,
+    start = 'earliest',
+    maxMessages = usualMessagesMax,
+    retries = usualRetries,
+    sessionTimeout = usualSessionMs,
+    onAssigned,
+    onRevoked
+  } = options
   const warn = (error: unknown): void => {
     const text = error instanceof UncommittedError ? `: ${error.message}` : ` goes on after a failure: ${String(error)}`
     process.emitWarning(`group ${group}${text}`, 'RingMQWarning')
   }
   const { onError = warn, rebalanceTimeout = rebalanceMs } = options
   if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
-  if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
+  if (
+    !Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')
+  ) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
   if (start !== 'earliest' && start !== 'latest') throw invalidArgument('start', start, 'earliest or latest')
   requireWhole('maxMessages', maxMessages, 1)
   requireWhole('retries', retries, 0)
@@ -114,7 +143,9 @@ export function loopOptions (given: GroupOptions<unknown, unknown>, moreNames: r
 
 function timeoutMsOf (name: string, timeout: Duration): number {
   const ms = durationMs(timeout)
-  if (ms === undefined || ms < 1 || ms > timeoutMsMax) throw invalidArgument(name, timeout, `${allowedDuration}; at most 24d`)
+  if (ms === undefined || ms < 1 || ms > timeoutMsMax) {
+    throw invalidArgument(name, timeout, `${allowedDuration}; at most 24d`)
+  }
   return ms
 }
 
@@ -125,7 +156,9 @@ export function checkCall (work: unknown, options: CallOptions, moreNames: reado
 }
 
 export function requireWhole (name: string, value: unknown, least: number): void {
-  if (!Number.isSafeInteger(value) || (value as number) < least) throw invalidArgument(name, value, `a whole number from ${least} on`)
+  if (!Number.isSafeInteger(value) || (value as number) < least) {
+    throw invalidArgument(name, value, `a whole number from ${least} on`)
+  }
 }
 
 export function requireIsolation (isolation: unknown): void {

@@ -36,7 +36,9 @@ interface Polled<Key, Value> {
  *
  * Every failure is a `RingMQError`, but what the work throws.
  */
-export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implements AsyncIterable<ConsumedMessage<Key, Value>> {
+export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
+  implements AsyncIterable<ConsumedMessage<Key, Value>>
+{
   readonly #deserializer: Deserializer<Key, Value>
   #polled: Pull<Polled<Key, Value>> | undefined
 
@@ -90,9 +92,17 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implem
    * @example for await (const { key, value } of consumer) await store(key, value)
    */
   [Symbol.asyncIterator] (): AsyncIterableIterator<ConsumedMessage<Key, Value>, undefined> {
-    const pull = this.#pull<LoopPortion>(this.options.rebalanceMs, ({ portion }) => portion.messages, offer => reading => new LoopWork(reading, offer))
+    const pull = this.#pull<LoopPortion>(
+      this.options.rebalanceMs,
+      ({ portion }) => portion.messages,
+      offer => reading => new LoopWork(reading, offer)
+    )
     const loop = new MessageLoop(pull)
-    const steps = { ready: () => loop.ready(), next: async () => await loop.next(), leave: async () => await pull.leave() }
+    const steps = {
+      ready: () => loop.ready(),
+      next: async () => await loop.next(),
+      leave: async () => await pull.leave()
+    }
     return iterate(steps, message => this.#deserializer.one(message))
   }
 
@@ -107,7 +117,12 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implem
     if (timeoutMs === undefined) throw invalidArgument('timeout', timeout, allowedDuration)
     const polled = this.#polled ??= this.#pull(0, ({ raw }) => raw, (offer, { works }) => {
       const size = this.#portionSize()
-      return reading => new works.PortionWork(reading, size, async raw => await offer({ raw, typed: this.#deserializer.all(raw) }, reading.over))
+      return reading =>
+        new works.PortionWork(
+          reading,
+          size,
+          async raw => await offer({ raw, typed: this.#deserializer.all(raw) }, reading.over)
+        )
     })
     const timedOut = new AbortController()
     const cancel = startTimer(timeoutMs, () => timedOut.abort())
@@ -138,14 +153,24 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer implem
   }
 
   /** @param graceMs  how long the program may take for what it was given, after a `close` without a timeout */
-  #pull<T> (graceMs: number, messagesOf: (value: T) => readonly ConsumedMessage[], begin: (offer: Offer<T>, client: OpenClient) => BeginWork): Pull<T> {
+  #pull<T> (
+    graceMs: number,
+    messagesOf: (value: T) => readonly ConsumedMessage[],
+    begin: (offer: Offer<T>, client: OpenClient) => BeginWork
+  ): Pull<T> {
     let cluster: Cluster | undefined
-    const pull: Pull<T> = new Pull(async (offer, signal) => {
-      await this.consume({ signal, pulled: { graceMs, end: () => pull.end() } }, async (client, signals) => {
-        cluster = client.router.cluster
-        await client.consume(this.options, begin(offer, client), signals)
-      })
-    }, async (value, done) => await traced(this.options.group, async (_messages: readonly ConsumedMessage[]) => await done(), cluster)(messagesOf(value)))
+    const pull: Pull<T> = new Pull(
+      async (offer, signal) => {
+        await this.consume({ signal, pulled: { graceMs, end: () => pull.end() } }, async (client, signals) => {
+          cluster = client.router.cluster
+          await client.consume(this.options, begin(offer, client), signals)
+        })
+      },
+      async (value, done) =>
+        await traced(this.options.group, async (_messages: readonly ConsumedMessage[]) => await done(), cluster)(
+          messagesOf(value)
+        )
+    )
     return pull
   }
 }

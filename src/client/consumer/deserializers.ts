@@ -33,7 +33,9 @@ export class Deserializer<Key, Value> {
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (deserializers: Deserializers<Key, Value> = {}) {
     const isObject = typeof deserializers === 'object' && deserializers !== null
-    if (!isObject || names.some(name => deserializers[name] !== undefined && typeof deserializers[name] !== 'function')) {
+    if (
+      !isObject || names.some(name => deserializers[name] !== undefined && typeof deserializers[name] !== 'function')
+    ) {
       throw invalidArgument('deserializers', deserializers, 'an object of functions, such as { value: String }')
     }
     const problem = optionsProblem(deserializers, names)

@@ -90,7 +90,7 @@ export async function outlastOutage<T> (
   onError: PatienceOptions['onError'],
   stop: AbortSignal
 ): Promise<T> {
-  for (let failures = 1; ; failures++) {
+  for (let failures = 1;; failures++) {
     try {
       return await attempt()
     } catch (error) {
@@ -104,9 +104,16 @@ export async function outlastOutage<T> (
 const errorOf = (failure: unknown): unknown => failure instanceof PassingFailure ? failure.error : failure
 
 /** Brokers may do it later. A transaction that the work runs, and that takes too long, is a failure of the work. */
-const isPassing = (error: unknown): error is RingMQError => error instanceof RingMQError && error.code !== 'TRANSACTION_TIMEOUT' && (error.canRetry || error.code === 'OUTCOME_UNKNOWN')
+const isPassing = (error: unknown): error is RingMQError =>
+  error instanceof RingMQError && error.code !== 'TRANSACTION_TIMEOUT' &&
+  (error.canRetry || error.code === 'OUTCOME_UNKNOWN')
 const missingTopicCodes: ReadonlySet<string> = new Set(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'])
 /** Kafka's protocol calls a missing topic retriable too, but waiting does not bring a deleted one back. */
 export const isOutage = (error: unknown): boolean => isPassing(error) && !missingTopicCodes.has(error.code)
-const finalCodes: ReadonlySet<string> = new Set(['PRODUCER_FENCED', 'FENCED_INSTANCE_ID', 'UNSUPPORTED_VERSION', 'CLOSED'])
+const finalCodes: ReadonlySet<string> = new Set([
+  'PRODUCER_FENCED',
+  'FENCED_INSTANCE_ID',
+  'UNSUPPORTED_VERSION',
+  'CLOSED'
+])
 export const isFinal = (error: unknown): boolean => error instanceof RingMQError && finalCodes.has(error.code)

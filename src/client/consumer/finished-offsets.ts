@@ -13,7 +13,10 @@ import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from '../transactions/transaction-session.ts'
 
 /** `end` is exclusive. */
-interface Range { readonly start: number, end: number }
+interface Range {
+  readonly start: number
+  end: number
+}
 
 /** Brokers take 4,096 bytes of metadata, and a retrying consumer puts its mark in front. */
 const listBytesMax = 4000

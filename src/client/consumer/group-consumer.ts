@@ -101,14 +101,19 @@ export abstract class GroupConsumer {
   }
 
   /** Runs one call of the program, which `close` drains. @internal */
-  protected async consume (options: RunOptions, consume: (client: OpenClient, signals: RunSignals) => Promise<void>): Promise<void> {
+  protected async consume (
+    options: RunOptions,
+    consume: (client: OpenClient, signals: RunSignals) => Promise<void>
+  ): Promise<void> {
     await this.#runs.run(async signals => await consume(await this.#load(), signals), options)
   }
 
   /** @internal */
   protected assignmentOf (topic: string, partition: number): Assignment {
     for (const assignment of this.#assignments) {
-      if (assignment.generation.topics.some(one => one.topic === topic && one.partitions.includes(partition))) return assignment
+      if (assignment.generation.topics.some(one => one.topic === topic && one.partitions.includes(partition))) {
+        return assignment
+      }
     }
     throw new RingMQError('NOT_ASSIGNED', `partition ${partition} of ${topic} does not belong to this consumer now`)
   }

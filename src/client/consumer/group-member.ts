@@ -16,7 +16,13 @@ import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'
 import { syncGroup } from '../../protocol/apis/sync-group.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
-import { type AssignedTopic, assignedTopics, assignmentBytes, subscribedTopics, subscriptionBytes } from './assignment.ts'
+import {
+  type AssignedTopic,
+  assignedTopics,
+  assignmentBytes,
+  subscribedTopics,
+  subscriptionBytes
+} from './assignment.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -72,9 +78,14 @@ const leaveMsMax = 5000
 const rejoinPauseMs = 100
 const commitVersions = { byName: 8, byId: 10 }
 /** The member has lost its partitions, or is about to. */
-const generationErrors: ReadonlySet<string> = new Set(['REBALANCE_IN_PROGRESS', 'ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID'])
+const generationErrors: ReadonlySet<string> = new Set([
+  'REBALANCE_IN_PROGRESS',
+  'ILLEGAL_GENERATION',
+  'UNKNOWN_MEMBER_ID'
+])
 
-export const isGenerationError = (error: unknown): error is BrokerError => error instanceof BrokerError && generationErrors.has(error.code)
+export const isGenerationError = (error: unknown): error is BrokerError =>
+  error instanceof BrokerError && generationErrors.has(error.code)
 
 export class GroupMember {
   readonly #cluster: Cluster
@@ -105,7 +116,9 @@ export class GroupMember {
         return { ...name, topics, topicIds, over, lost }
       } catch (error) {
         if (stop.aborted) break
-        if (!(error instanceof BrokerError) || !(generationErrors.has(error.code) || error.code === 'MEMBER_ID_REQUIRED')) throw error
+        if (
+          !(error instanceof BrokerError) || !(generationErrors.has(error.code) || error.code === 'MEMBER_ID_REQUIRED')
+        ) throw error
         if (error.code === 'UNKNOWN_MEMBER_ID') this.#memberId = ''
         if (error.code !== 'MEMBER_ID_REQUIRED') await setTimeout(rejoinPauseMs)
       }
@@ -154,9 +167,21 @@ export class GroupMember {
   }
 
   async #joinOver (connection: Connection): Promise<Joined> {
-    const { group: groupId, instanceId: groupInstanceId, topics, sessionMs: sessionTimeoutMs, rebalanceMs: rebalanceTimeoutMs } = this.#options
+    const {
+      group: groupId,
+      instanceId: groupInstanceId,
+      topics,
+      sessionMs: sessionTimeoutMs,
+      rebalanceMs: rebalanceTimeoutMs
+    } = this.#options
     const joined = await connection.ask(joinGroup, 7, {
-      groupId, sessionTimeoutMs, rebalanceTimeoutMs, memberId: this.#memberId, groupInstanceId, protocolType: protocol.type, protocols: [{ name: protocol.assignor, metadata: subscriptionBytes(topics) }]
+      groupId,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      memberId: this.#memberId,
+      groupInstanceId,
+      protocolType: protocol.type,
+      protocols: [{ name: protocol.assignor, metadata: subscriptionBytes(topics) }]
     })
     if (joined.memberId !== '') this.#memberId = joined.memberId
     if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT) {
@@ -165,17 +190,36 @@ export class GroupMember {
     }
     check(joined.errorCode)
     const isLeader = joined.leader === joined.memberId
-    const { assignments, watched } = isLeader ? await this.#divide(joined.members) : { assignments: [], watched: undefined }
+    const { assignments, watched } = isLeader
+      ? await this.#divide(joined.members)
+      : { assignments: [], watched: undefined }
     const { errorCode, assignment } = await connection.ask(syncGroup, 5, {
-      groupId, generationId: joined.generationId, memberId: this.#memberId, groupInstanceId, protocolType: protocol.type, protocolName: joined.protocolName, assignments
+      groupId,
+      generationId: joined.generationId,
+      memberId: this.#memberId,
+      groupInstanceId,
+      protocolType: protocol.type,
+      protocolName: joined.protocolName,
+      assignments
     })
     check(errorCode)
     const assigned = assignedTopics(assignment) ?? []
-    return { generation: joined.generationId, topics: assigned, topicIds: idsOf(await this.#cluster.existingTopics(topicsOf(assigned))), watched }
+    return {
+      generation: joined.generationId,
+      topics: assigned,
+      topicIds: idsOf(await this.#cluster.existingTopics(topicsOf(assigned))),
+      watched
+    }
   }
 
-  async #divide (members: ResponseToRead<typeof joinGroup>['members']): Promise<{ assignments: Array<{ memberId: string, assignment: Uint8Array }>, watched: Watched }> {
-    const subscribers = members.map(({ memberId: id, groupInstanceId: instanceId, metadata }) => ({ id, instanceId, topics: subscribedTopics(metadata) ?? [] }))
+  async #divide (
+    members: ResponseToRead<typeof joinGroup>['members']
+  ): Promise<{ assignments: Array<{ memberId: string, assignment: Uint8Array }>, watched: Watched }> {
+    const subscribers = members.map(({ memberId: id, groupInstanceId: instanceId, metadata }) => ({
+      id,
+      instanceId,
+      topics: subscribedTopics(metadata) ?? []
+    }))
     const names = [...new Set(subscribers.flatMap(({ topics }) => topics))]
     const topics = await this.#cluster.existingTopics(names)
     const assigned = assignRanges(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
@@ -191,12 +235,18 @@ export class GroupMember {
     return await this.#coordinator.ask(async connection => {
       // The request has only names: a coordinator that is behind would answer for an earlier topic.
       await deletedTopics(this.#cluster, connection, topicsOf(topics), topicIds)
-      const answer = await connection.ask(offsetFetch, 7, { groupId: this.#options.group, topics: asked, requireStable: true })
+      const answer = await connection.ask(offsetFetch, 7, {
+        groupId: this.#options.group,
+        topics: asked,
+        requireStable: true
+      })
       check(answer.errorCode)
-      return answer.topics.flatMap(({ name: topic, partitions }) => partitions.flatMap(({ index: partition, committedOffset: offset, metadata, errorCode }) => {
-        check(errorCode)
-        return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
-      }))
+      return answer.topics.flatMap(({ name: topic, partitions }) =>
+        partitions.flatMap(({ index: partition, committedOffset: offset, metadata, errorCode }) => {
+          check(errorCode)
+          return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
+        })
+      )
     })
   }
 
@@ -204,29 +254,53 @@ export class GroupMember {
    * Offsets of a topic that was deleted are left out: brokers would have deleted them with it.
    * @throws BrokerError  {@link isGenerationError}, if the member has lost its partitions
    */
-  async commit ({ group: groupId, memberId, instanceId, generation, topicIds }: Generation, offsets: readonly NextOffset[]): Promise<void> {
-    let topics = [...Map.groupBy(offsets, ({ topic }) => topic)].filter(([name]) => topicIds.has(name)).map(([name, same]) => ({
-      name, topicId: topicIds.get(name)!, partitions: same.map(({ partition, offset, metadata = '' }) => ({ index: partition, committedOffset: offset, committedMetadata: metadata }))
+  async commit (
+    { group: groupId, memberId, instanceId, generation, topicIds }: Generation,
+    offsets: readonly NextOffset[]
+  ): Promise<void> {
+    let topics = [...Map.groupBy(offsets, ({ topic }) => topic)].filter(([name]) => topicIds.has(name)).map((
+      [name, same]
+    ) => ({
+      name,
+      topicId: topicIds.get(name)!,
+      partitions: same.map(({ partition, offset, metadata = '' }) => ({
+        index: partition,
+        committedOffset: offset,
+        committedMetadata: metadata
+      }))
     }))
     let attempts = 0
-    await traceCommit(groupId, offsets, async () => await this.#coordinator.ask(async connection => {
-      const isById = await this.#commitsById(connection)
-      // A refusal alone does not say that a topic is deleted: the coordinator may not have heard of it yet.
-      if (!isById || attempts++ > 0) {
-        const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
-        topics = topics.filter(({ name }) => !deleted.includes(name))
-      }
-      if (topics.length === 0) return
-      const request = { groupId, generationIdOrMemberEpoch: generation, memberId, groupInstanceId: instanceId ?? null, topics }
-      const answer = await connection.ask(offsetCommit, isById ? commitVersions.byId : commitVersions.byName, request)
-      for (const { errorCode } of answer.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
-    }), this.#cluster)
+    await traceCommit(groupId, offsets, async () =>
+      await this.#coordinator.ask(async connection => {
+        const isById = await this.#commitsById(connection)
+        // A refusal alone does not say that a topic is deleted: the coordinator may not have heard of it yet.
+        if (!isById || attempts++ > 0) {
+          const deleted = await deletedTopics(this.#cluster, connection, topics.map(({ name }) => name), topicIds)
+          topics = topics.filter(({ name }) => !deleted.includes(name))
+        }
+        if (topics.length === 0) return
+        const request = {
+          groupId,
+          generationIdOrMemberEpoch: generation,
+          memberId,
+          groupInstanceId: instanceId ?? null,
+          topics
+        }
+        const answer = await connection.ask(offsetCommit, isById ? commitVersions.byId : commitVersions.byName, request)
+        for (const { errorCode } of answer.topics.flatMap(({ partitions }) => partitions)) check(errorCode)
+      }), this.#cluster)
   }
 
   async #commitsById (connection: Connection): Promise<boolean> {
     if (!this.#takesIds.has(connection)) {
-      const { apiKeys } = await connection.ask(apiVersions, 3, { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' })
-      this.#takesIds.set(connection, apiKeys.some(({ apiKey, maxVersion }) => apiKey === offsetCommit.key && maxVersion >= commitVersions.byId))
+      const { apiKeys } = await connection.ask(apiVersions, 3, {
+        clientSoftwareName: 'ringmq',
+        clientSoftwareVersion: '1'
+      })
+      this.#takesIds.set(
+        connection,
+        apiKeys.some(({ apiKey, maxVersion }) => apiKey === offsetCommit.key && maxVersion >= commitVersions.byId)
+      )
     }
     return this.#takesIds.get(connection)!
   }
@@ -235,9 +309,15 @@ export class GroupMember {
   async leave (): Promise<void> {
     this.#session?.end()
     if (this.#memberId === '') return
-    const request = { groupId: this.#options.group, members: [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }] }
+    const request = {
+      groupId: this.#options.group,
+      members: [{ memberId: this.#memberId, groupInstanceId: this.#options.instanceId }]
+    }
     const timeoutMs = Math.min(this.#cluster.answerMs, leaveMsMax)
-    const left = this.#coordinator.ask(async connection => check((await connection.ask(leaveGroup, 4, request)).errorCode), timeoutMs)
+    const left = this.#coordinator.ask(
+      async connection => check((await connection.ask(leaveGroup, 4, request)).errorCode),
+      timeoutMs
+    )
     await untilAborted(left.catch(() => {}), AbortSignal.timeout(timeoutMs))
   }
 }

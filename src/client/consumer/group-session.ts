@@ -9,7 +9,10 @@ import type { Generation, GroupMemberOptions } from './group-member.ts'
 import { sleep } from '../timers.ts'
 
 /** The topics that the leader of a group has divided. It joins again when they get more partitions. */
-export interface Watched { readonly topics: readonly string[], readonly partitionCount: number }
+export interface Watched {
+  readonly topics: readonly string[]
+  readonly partitionCount: number
+}
 
 type MemberName = Pick<Generation, 'group' | 'memberId' | 'instanceId' | 'generation'>
 type SessionOptions = Pick<GroupMemberOptions, 'sessionMs' | 'rebalanceMs' | 'onError'>
@@ -60,9 +63,15 @@ export class GroupSession {
     const { sessionMs, rebalanceMs, onError } = this.#options
     this.end()
     this.#lost.abort()
-    onError(new RingMQError(refusal.code, `group ${this.#name.group} has gone on without this consumer, and its uncommitted messages come again; ` +
-      `possible causes: a blocked event loop or a network failure for longer than the sessionTimeout (${sessionMs} ms), ` +
-      `or a handler that took longer than the rebalanceTimeout (${rebalanceMs} ms)`, { canRetry: true, cause: refusal }))
+    onError(
+      new RingMQError(
+        refusal.code,
+        `group ${this.#name.group} has gone on without this consumer, and its uncommitted messages come again; ` +
+          `possible causes: a blocked event loop or a network failure for longer than the sessionTimeout (${sessionMs} ms), ` +
+          `or a handler that took longer than the rebalanceTimeout (${rebalanceMs} ms)`,
+        { canRetry: true, cause: refusal }
+      )
+    )
   }
 
   async #beat (): Promise<void> {
@@ -74,13 +83,22 @@ export class GroupSession {
     let heardAtMs = systemClock.monotonicMs()
     while (await this.#lasts(intervalMs)) {
       try {
-        await coordinator.ask(async connection => check((await connection.ask(heartbeat, 4, request)).errorCode), this.#cluster.answerMs)
+        await coordinator.ask(
+          async connection => check((await connection.ask(heartbeat, 4, request)).errorCode),
+          this.#cluster.answerMs
+        )
       } catch (error) {
         if (!(error instanceof BrokerError) || error.canRetry) {
           if (this.over.aborted || systemClock.monotonicMs() - heardAtMs < sessionMs) continue
           // Others may have the partitions by now. Or they do not, as a new coordinator starts all sessions again.
-          onError(new RingMQError('TIMEOUT', `the coordinator of group ${groupId} has not responded for the sessionTimeout ` +
-            `(${sessionMs} ms); the consumer takes no messages until it has joined again`, { canRetry: true, cause: error }))
+          onError(
+            new RingMQError(
+              'TIMEOUT',
+              `the coordinator of group ${groupId} has not responded for the sessionTimeout ` +
+                `(${sessionMs} ms); the consumer takes no messages until it has joined again`,
+              { canRetry: true, cause: error }
+            )
+          )
         } else if (error.code !== 'REBALANCE_IN_PROGRESS') return this.lose(error)
         this.#over.abort()
       }
@@ -91,7 +109,9 @@ export class GroupSession {
   async #watch ({ topics: names, partitionCount }: Watched): Promise<void> {
     while (await this.#lasts(growthCheckMs)) {
       const topics = await this.#cluster.existingTopics(names).catch(() => undefined)
-      if (topics !== undefined && topics.flatMap(({ partitions }) => partitions).length !== partitionCount) this.#over.abort()
+      if (topics !== undefined && topics.flatMap(({ partitions }) => partitions).length !== partitionCount) {
+        this.#over.abort()
+      }
     }
   }
 

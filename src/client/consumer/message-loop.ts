@@ -29,7 +29,9 @@ export class LoopWork implements ReadingWork {
 
   constructor (reading: Reading, offer: Offer<LoopPortion>) {
     this.#over = reading.over
-    this.#over.addEventListener('abort', () => { this.isOver = true }, { once: true })
+    this.#over.addEventListener('abort', () => {
+      this.isOver = true
+    }, { once: true })
     this.progress = new OffsetProgress(reading, Infinity)
     this.turns = reading.turns
     this.#offer = offer

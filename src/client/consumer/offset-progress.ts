@@ -57,8 +57,17 @@ export class OffsetProgress {
     for (const { topic, partition, offset } of next) this.#partitionOf(topic, partition).end = offset
     let partition: PartitionProgress | undefined
     const added = messages.map(message => {
-      if (partition === undefined || partition.partition !== message.partition || partition.topic !== message.topic) partition = this.#partitionOf(message.topic, message.partition)
-      const tracked: TrackedMessage = { message, partition, number: partition.count++, isDone: false, next: undefined, nextInSequence: undefined }
+      if (partition === undefined || partition.partition !== message.partition || partition.topic !== message.topic) {
+        partition = this.#partitionOf(message.topic, message.partition)
+      }
+      const tracked: TrackedMessage = {
+        message,
+        partition,
+        number: partition.count++,
+        isDone: false,
+        next: undefined,
+        nextInSequence: undefined
+      }
       if (partition.last === undefined) partition.first = tracked
       else partition.last.next = tracked
       partition.last = tracked
@@ -71,7 +80,12 @@ export class OffsetProgress {
   #partitionOf (topic: string, partition: number): PartitionProgress {
     const name = `${topic}/${partition}`
     let progress = this.#partitions.get(name)
-    if (progress === undefined) this.#partitions.set(name, progress = { name, topic, partition, first: undefined, last: undefined, count: 0, end: 0, isPaused: false })
+    if (progress === undefined) {
+      this.#partitions.set(
+        name,
+        progress = { name, topic, partition, first: undefined, last: undefined, count: 0, end: 0, isPaused: false }
+      )
+    }
     return progress
   }
 
@@ -114,7 +128,11 @@ export class OffsetProgress {
     const { offsets, over } = this.#reading
     while (this.#moved.size > 0) {
       await sleep(gatherMs, over)
-      const next = Array.from(this.#moved, ({ topic, partition, first, end }) => ({ topic, partition, offset: first?.message.offset ?? end }))
+      const next = Array.from(this.#moved, ({ topic, partition, first, end }) => ({
+        topic,
+        partition,
+        offset: first?.message.offset ?? end
+      }))
       this.#moved.clear()
       await offsets.advance(next)
     }

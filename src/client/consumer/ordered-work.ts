@@ -23,7 +23,10 @@ export interface OrderedWorkOptions extends OrderOptions, PatienceOptions {
 }
 
 /** The work of `consumer.forEach`: the message counts as done when it resolves. */
-export type MessageWorker<Key = Buffer, Value = Buffer> = (message: ConsumedMessage<Key, Value>, context: WorkContext) => unknown
+export type MessageWorker<Key = Buffer, Value = Buffer> = (
+  message: ConsumedMessage<Key, Value>,
+  context: WorkContext
+) => unknown
 
 /** A linked list of the messages that are not done: shifting an array would cost more than a fast handler. */
 interface Sequence {
@@ -51,7 +54,9 @@ export class OrderedWork implements ReadingWork {
     this.#options = options
     this.#work = work
     this.#progress = new OffsetProgress(reading, Math.max(options.messagesMax, 2 * options.concurrency))
-    reading.over.addEventListener('abort', () => { this.#isOver = true }, { once: true })
+    reading.over.addEventListener('abort', () => {
+      this.#isOver = true
+    }, { once: true })
   }
 
   async process (portion: Portion): Promise<void> {
@@ -130,7 +135,14 @@ export class OrderedWork implements ReadingWork {
   }
 
   async finish (): Promise<void> {
-    if (this.#workers > 0) await untilAborted(new Promise<void>(resolve => { this.#whenIdle = resolve }), this.#reading.expired)
+    if (this.#workers > 0) {
+      await untilAborted(
+        new Promise<void>(resolve => {
+          this.#whenIdle = resolve
+        }),
+        this.#reading.expired
+      )
+    }
     await this.#progress.finish()
   }
 }

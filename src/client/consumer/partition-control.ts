@@ -20,7 +20,9 @@ export class PartitionControl {
 
   setPaused (isPaused: boolean, topic: string | undefined, partition: number | undefined): void {
     const name = topic === undefined ? '' : `${topic}/${partition ?? ''}`
-    if (partition === undefined) for (const key of this.#pauses.keys()) if (key.startsWith(name)) this.#pauses.delete(key)
+    if (partition === undefined) {
+      for (const key of this.#pauses.keys()) if (key.startsWith(name)) this.#pauses.delete(key)
+    }
     this.#pauses.set(name, isPaused)
     for (const listener of this.listeners) listener()
   }

@@ -31,7 +31,10 @@ export class Pull<T> {
    * @param loop    begins with the first {@link take}
    * @param follow  is told what the program works on, and waits until it is done
    */
-  constructor (loop: (offer: Offer<T>, stop: AbortSignal) => Promise<void>, follow: Follow<T> = async (_value, done) => await done()) {
+  constructor (
+    loop: (offer: Offer<T>, stop: AbortSignal) => Promise<void>,
+    follow: Follow<T> = async (_value, done) => await done()
+  ) {
     this.#loop = loop
     this.#follow = follow
   }
@@ -44,7 +47,9 @@ export class Pull<T> {
   async take (until?: AbortSignal): Promise<T | undefined> {
     this.#settle(undefined)
     if (this.#running === undefined && !this.#hasEnded) {
-      this.#running = this.#loop(async (value, until) => await this.#offer(value, until), this.#stop.signal).finally(() => this.end())
+      this.#running = this.#loop(async (value, until) => await this.#offer(value, until), this.#stop.signal).finally(
+        () => this.end()
+      )
       this.#running.catch(() => {}) // whoever asks next hears of it
     }
     const value = this.#hasEnded ? undefined : await this.#next(until)
@@ -72,13 +77,17 @@ export class Pull<T> {
     }
     this.#askers.shift()!(value)
     if (this.#askers.length > 0) return // the next one is asked for already
-    const done = new Promise<Outcome>(resolve => { this.#underWay = resolve })
+    const done = new Promise<Outcome>(resolve => {
+      this.#underWay = resolve
+    })
     return await this.#follow(value, async () => await done)
   }
 
   async #question (until: AbortSignal): Promise<void> {
     let wake = (): void => {}
-    const asked = new Promise<void>(resolve => { this.#wake = wake = resolve })
+    const asked = new Promise<void>(resolve => {
+      this.#wake = wake = resolve
+    })
     until.addEventListener('abort', wake, { once: true })
     await asked
     until.removeEventListener('abort', wake)

@@ -9,7 +9,10 @@ export interface Subscriber {
 }
 
 /** @param partitionCounts  of each topic that exists */
-export function assignRanges (members: readonly Subscriber[], partitionCounts: ReadonlyMap<string, number>): Map<string, AssignedTopic[]> {
+export function assignRanges (
+  members: readonly Subscriber[],
+  partitionCounts: ReadonlyMap<string, number>
+): Map<string, AssignedTopic[]> {
   const assigned = new Map(members.map(({ id }): [string, AssignedTopic[]] => [id, []]))
   const sorted = [...members].sort(byName)
   for (const [topic, count] of partitionCounts) {

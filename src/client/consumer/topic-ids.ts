@@ -23,13 +23,20 @@ export type TopicIds = ReadonlyMap<string, string>
 
 export const idOf = ({ id }: TopicInfo): string => id.replaceAll('-', '')
 export const idsOf = (topics: readonly TopicInfo[]): TopicIds => new Map(topics.map(topic => [topic.name, idOf(topic)]))
-export const topicsOf = (parts: ReadonlyArray<{ readonly topic: string }>): string[] => [...new Set(parts.map(({ topic }) => topic))]
+export const topicsOf = (parts: ReadonlyArray<{ readonly topic: string }>): string[] => [
+  ...new Set(parts.map(({ topic }) => topic))
+]
 
 /**
  * Returns those of the topics that are deleted, or made anew. One broker's word is not enough: it may not have heard of a new topic yet.
  * @throws BrokerError  which can be retried: the coordinator does not know a topic that another broker has
  */
-export async function deletedTopics (cluster: Cluster, coordinator: Connection, names: readonly string[], topicIds: TopicIds): Promise<string[]> {
+export async function deletedTopics (
+  cluster: Cluster,
+  coordinator: Connection,
+  names: readonly string[],
+  topicIds: TopicIds
+): Promise<string[]> {
   const unknownTo = async (asked: readonly string[], connection?: Connection): Promise<string[]> => {
     const present = idsOf(await cluster.existingTopics(asked, connection))
     return asked.filter(name => present.get(name) !== topicIds.get(name))
@@ -37,13 +44,25 @@ export async function deletedTopics (cluster: Cluster, coordinator: Connection, 
   const unknown = await unknownTo(names, coordinator)
   const deleted = unknown.length === 0 ? [] : await unknownTo(unknown)
   const disputed = unknown.find(name => !deleted.includes(name))
-  if (disputed !== undefined) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `the brokers do not agree yet whether topic ${disputed} was deleted or made anew`, true)
+  if (disputed !== undefined) {
+    throw new BrokerError(
+      ErrorCode.UNKNOWN_TOPIC_ID,
+      `the brokers do not agree yet whether topic ${disputed} was deleted or made anew`,
+      true
+    )
+  }
   return deleted
 }
 
 /** Offsets of a deleted topic cannot be part of a transaction. The same request is of no use, but the consumer can read on without them. */
 export class InputDeletedError extends RingMQError {
   constructor (topic: string, isReplaced: boolean) {
-    super(isReplaced ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION', `the transaction was aborted, as topic ${topic} was deleted${isReplaced ? ' and made anew' : ''} during the work on its messages`, { canRetry: true })
+    super(
+      isReplaced ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION',
+      `the transaction was aborted, as topic ${topic} was deleted${
+        isReplaced ? ' and made anew' : ''
+      } during the work on its messages`,
+      { canRetry: true }
+    )
   }
 }

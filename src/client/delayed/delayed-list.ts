@@ -10,12 +10,17 @@ import { describe, type PendingRow } from './delayed-messages.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 type Page = PartitionAnswer<typeof delayedList>
-export interface PartitionTotals extends Pick<Page, 'pending' | 'pendingBytes' | 'delivered' | 'cancelled' | 'failed' | 'nextDueMs'> {
+export interface PartitionTotals
+  extends Pick<Page, 'pending' | 'pendingBytes' | 'delivered' | 'cancelled' | 'failed' | 'nextDueMs'>
+{
   readonly partition: number
 }
 
 /** Milliseconds since 1970; `untilMs` is exclusive, -1: no end. */
-export interface DueRange { readonly fromMs: number, readonly untilMs: number }
+export interface DueRange {
+  readonly fromMs: number
+  readonly untilMs: number
+}
 
 interface Listing {
   readonly partition: number
@@ -42,7 +47,7 @@ export class DelayedReports {
     this.#admission = admission
   }
 
-  async * list (name: string, range: DueRange): AsyncGenerator<DelayedMessage, void, undefined> {
+  async *list (name: string, range: DueRange): AsyncGenerator<DelayedMessage, void, undefined> {
     const router = this.#router
     let messages: ReturnType<typeof listDelayed> | undefined
     for (;;) {
@@ -73,7 +78,14 @@ export class DelayedReports {
 /** Counts of each partition. */
 export async function partitionTotals (router: TopicRouter, topic: KnownTopic): Promise<PartitionTotals[]> {
   return await Promise.all(topic.partitions.map(async ({ index }) => {
-    const { pending, pendingBytes, delivered, cancelled, failed, nextDueMs } = await ask(router, topic, index, { fromMs: 0, untilMs: -1 }, -1, 0)
+    const { pending, pendingBytes, delivered, cancelled, failed, nextDueMs } = await ask(
+      router,
+      topic,
+      index,
+      { fromMs: 0, untilMs: -1 },
+      -1,
+      0
+    )
     return { partition: index, pending, pendingBytes, delivered, cancelled, failed, nextDueMs }
   }))
 }
@@ -81,19 +93,26 @@ export async function partitionTotals (router: TopicRouter, topic: KnownTopic): 
 /** Adds up the counts of a topic's partitions, or of those of all topics. */
 async function delayedStats (router: TopicRouter, name: string | undefined): Promise<DelayedStats> {
   const { cluster } = router
-  const all = name !== undefined ? [] : await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
+  const all = name !== undefined
+    ? []
+    : await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
   const totals: PartitionTotals[][] = []
   for (const each of name === undefined ? all.filter(({ internal }) => !internal).map(({ name }) => name) : [name]) {
     try {
       totals.push(await partitionTotals(router, await router.find(each, false)))
     } catch (error) {
       // A topic that was deleted since the list was made has no messages.
-      if (name !== undefined || !(error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
+      if (name !== undefined || !(error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION')) {
+        throw error
+      }
     }
   }
   const partitions = totals.flat()
   const sum = (count: keyof PartitionTotals): number => partitions.reduce((sum, partition) => sum + partition[count], 0)
-  const nextDueMs = partitions.reduce((least, { nextDueMs }) => nextDueMs < 0 ? least : Math.min(least, nextDueMs), Infinity)
+  const nextDueMs = partitions.reduce(
+    (least, { nextDueMs }) => nextDueMs < 0 ? least : Math.min(least, nextDueMs),
+    Infinity
+  )
   return {
     total: sum('pending') + sum('delivered') + sum('cancelled'),
     pending: sum('pending'),
@@ -105,30 +124,63 @@ async function delayedStats (router: TopicRouter, name: string | undefined): Pro
   }
 }
 
-export async function * listDelayed (router: TopicRouter, topic: KnownTopic, { fromMs, untilMs }: DueRange): AsyncGenerator<DelayedMessage, void, undefined> {
+export async function* listDelayed (
+  router: TopicRouter,
+  topic: KnownTopic,
+  { fromMs, untilMs }: DueRange
+): AsyncGenerator<DelayedMessage, void, undefined> {
   const limit = Math.max(pageMin, Math.min(pageMax, Math.floor(listedMax / topic.partitions.length)))
-  let open = topic.partitions.map(({ index }): Listing => ({ partition: index, fromMs, afterOffset: -1, rows: [], isLast: false }))
+  let open = topic.partitions.map(({ index }): Listing => ({
+    partition: index,
+    fromMs,
+    afterOffset: -1,
+    rows: [],
+    isLast: false
+  }))
   while (open.length > 0) {
-    await Promise.all(open.filter(({ rows, isLast }) => rows.length === 0 && !isLast).map(async listing => {
-      const { messages } = await ask(router, topic, listing.partition, { fromMs: listing.fromMs, untilMs }, listing.afterOffset, limit)
-      listing.rows = messages
-      listing.isLast = messages.length < limit
-      const last = messages.at(-1)
-      if (last !== undefined) [listing.fromMs, listing.afterOffset] = [last.dueMs, last.offset]
-    }))
+    await Promise.all(
+      open.filter(({ rows, isLast }) => rows.length === 0 && !isLast).map(async listing => {
+        const { messages } = await ask(
+          router,
+          topic,
+          listing.partition,
+          { fromMs: listing.fromMs, untilMs },
+          listing.afterOffset,
+          limit
+        )
+        listing.rows = messages
+        listing.isLast = messages.length < limit
+        const last = messages.at(-1)
+        if (last !== undefined) [listing.fromMs, listing.afterOffset] = [last.dueMs, last.offset]
+      })
+    )
     // No page that is still to come has anything that is due before that.
     const knownMs = open.reduce((least, { fromMs, isLast }) => isLast ? least : Math.min(least, fromMs), Infinity)
     const known = open.flatMap(listing => {
       const later = listing.rows.findIndex(({ dueMs }) => dueMs > knownMs)
-      return listing.rows.splice(0, later < 0 ? listing.rows.length : later).map(row => ({ partition: listing.partition, row }))
+      return listing.rows.splice(0, later < 0 ? listing.rows.length : later).map(row => ({
+        partition: listing.partition,
+        row
+      }))
     })
-    for (const { partition, row } of known.sort((a, b) => a.row.dueMs - b.row.dueMs)) yield describe(topic, partition, row)
+    for (const { partition, row } of known.sort((a, b) => a.row.dueMs - b.row.dueMs)) {
+      yield describe(topic, partition, row)
+    }
     open = open.filter(({ rows, isLast }) => rows.length > 0 || !isLast)
   }
 }
 
-async function ask (router: TopicRouter, topic: KnownTopic, index: number, range: DueRange, afterOffset: number, limit: number): Promise<Page> {
+async function ask (
+  router: TopicRouter,
+  topic: KnownTopic,
+  index: number,
+  range: DueRange,
+  afterOffset: number,
+  limit: number
+): Promise<Page> {
   const page = await askPartition(router, delayedList, topic, { index, afterOffset }, { ...range, limit })
-  if (page === undefined) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic.name} was deleted`, false)
+  if (page === undefined) {
+    throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic.name} was deleted`, false)
+  }
   return page
 }

@@ -2,7 +2,10 @@
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 
 /** Names a delayed message by the id that its program gave it. */
-export interface OwnName { readonly topic: string, readonly ownId: string }
+export interface OwnName {
+  readonly topic: string
+  readonly ownId: string
+}
 /** Its id, or its topic and own id. */
 export type MessageName = string | OwnName
 

@@ -17,10 +17,20 @@ import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-i
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
-const apis = { query: delayedQuery, cancel: delayedCancel, reschedule: delayedReschedule, commit: halfCommit, rollback: halfRollback } as const
+const apis = {
+  query: delayedQuery,
+  cancel: delayedCancel,
+  reschedule: delayedReschedule,
+  commit: halfCommit,
+  rollback: halfRollback
+} as const
 type Action = keyof typeof apis
 
-interface Asked { readonly offset: number, readonly ownId: string | null, readonly dueMs: number }
+interface Asked {
+  readonly offset: number
+  readonly ownId: string | null
+  readonly dueMs: number
+}
 export type PendingRow = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]['messages'][number]
 
 /** Of one request. */
@@ -29,7 +39,13 @@ const askedMax = 1000
 export class DelayedMessages {
   readonly #router: TopicRouter
   readonly #admission: Admission
-  readonly #lanes: Readonly<Record<Action, Lanes<Asked[], readonly PendingRow[]>>> = { query: new Lanes(), cancel: new Lanes(), reschedule: new Lanes(), commit: new Lanes(), rollback: new Lanes() }
+  readonly #lanes: Readonly<Record<Action, Lanes<Asked[], readonly PendingRow[]>>> = {
+    query: new Lanes(),
+    cancel: new Lanes(),
+    reschedule: new Lanes(),
+    commit: new Lanes(),
+    rollback: new Lanes()
+  }
 
   constructor (router: TopicRouter, admission: Admission) {
     this.#router = router
@@ -42,9 +58,13 @@ export class DelayedMessages {
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(name)
       if (topic === undefined) return unknown(name, undefined)
-      const partition = 'ownId' in name ? keyPartition(Buffer.from(name.ownId), topic.partitions.length) : name.partition
+      const partition = 'ownId' in name
+        ? keyPartition(Buffer.from(name.ownId), topic.partitions.length)
+        : name.partition
       if (partition >= topic.partitions.length) return unknown(name, topic)
-      const asked = 'ownId' in name ? { offset: -1, ownId: name.ownId, dueMs } : { offset: name.offset, ownId: null, dueMs }
+      const asked = 'ownId' in name
+        ? { offset: -1, ownId: name.ownId, dueMs }
+        : { offset: name.offset, ownId: null, dueMs }
       const { batch, answered } = this.#filling(action, topic, partition)
       const index = batch.push(asked) - 1
       let row = (await answered)[index]
@@ -58,7 +78,12 @@ export class DelayedMessages {
   }
 
   /** The partition could not do it for this one message at that moment. */
-  async #askAgain (action: Action, topic: KnownTopic, partition: number, asked: Asked): Promise<PendingRow | undefined> {
+  async #askAgain (
+    action: Action,
+    topic: KnownTopic,
+    partition: number,
+    asked: Asked
+  ): Promise<PendingRow | undefined> {
     return await retrying(this.#router.cluster.timeoutMs, async () => {
       const { batch, answered } = this.#filling(action, topic, partition)
       const index = batch.push(asked) - 1
@@ -74,15 +99,29 @@ export class DelayedMessages {
 
   /** Returns undefined if no topic has ids like that. @throws BrokerError  if none has the name */
   async #findTopic (name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
-    return 'ownId' in name ? await this.#router.find(name.topic, false) : await this.#router.findByPrefix(name.topicPrefix)
+    return 'ownId' in name
+      ? await this.#router.find(name.topic, false)
+      : await this.#router.findByPrefix(name.topicPrefix)
   }
 
   #filling (action: Action, topic: KnownTopic, partition: number): Load<Asked[], readonly PendingRow[]> {
     const lanes = this.#lanes[action]
-    const lane = lanes.get(topic.id, partition) ?? lanes.add(topic.id, partition, new Lane<Asked[], readonly PendingRow[]>(() => [], async (messages, outage) => {
-      const answer = await askPartition(this.#router, apis[action], topic, { index: partition, messages }, {}, outage)
-      return answer?.messages ?? []
-    }, this.#router.cluster.timeoutMs))
+    const lane = lanes.get(topic.id, partition) ??
+      lanes.add(
+        topic.id,
+        partition,
+        new Lane<Asked[], readonly PendingRow[]>(() => [], async (messages, outage) => {
+          const answer = await askPartition(
+            this.#router,
+            apis[action],
+            topic,
+            { index: partition, messages },
+            {},
+            outage
+          )
+          return answer?.messages ?? []
+        }, this.#router.cluster.timeoutMs)
+      )
     const load = lane.filling
     return load.batch.length < askedMax ? load : lane.next()
   }
@@ -102,7 +141,11 @@ function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): 
 }
 
 /** What users are told of a message. */
-export function describe ({ id, name }: KnownTopic, partition: number, { offset, ownId, state, dueMs, bytes, deliveredOffset }: PendingRow): DelayedMessage {
+export function describe (
+  { id, name }: KnownTopic,
+  partition: number,
+  { offset, ownId, state, dueMs, bytes, deliveredOffset }: PendingRow
+): DelayedMessage {
   return {
     id: offset < 0 ? null : messageIdPrefix(id, partition) + offset,
     ownId,

@@ -1,8 +1,21 @@
 /** What programs do with delayed messages. It checks what they give; the modules that do the work are loaded by the first call. */
 import { delayLevels } from '../../base/domain/delay-levels.ts'
 import {
-  allowedDuration, allowedMoment, type Bytes, type CallOptions, type Duration, durationMs, type HeaderValue, type Moment,
-  momentMs, optionsProblem, type ProduceMessage, type RawMessage, requireMoment, topicProblem, unlessAborted
+  allowedDuration,
+  allowedMoment,
+  type Bytes,
+  type CallOptions,
+  type Duration,
+  durationMs,
+  type HeaderValue,
+  type Moment,
+  momentMs,
+  optionsProblem,
+  type ProduceMessage,
+  type RawMessage,
+  requireMoment,
+  topicProblem,
+  unlessAborted
 } from '../arguments.ts'
 import type { DelayedMessage, DelayedStats, MessageName } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
@@ -16,7 +29,26 @@ import { type AnySerializers, checkSerializers, serialized } from '../producer/s
 import { warnOnce } from '../warnings.ts'
 
 /** A usual delay, by its length or by its number from 1 to 18. */
-export type DelayLevel = typeof delayLevels[number] | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18
+export type DelayLevel =
+  typeof delayLevels[number] |
+  1 |
+  2 |
+  3 |
+  4 |
+  5 |
+  6 |
+  7 |
+  8 |
+  9 |
+  10 |
+  11 |
+  12 |
+  13 |
+  14 |
+  15 |
+  16 |
+  17 |
+  18
 
 /** Options of the calls that send a delayed message. */
 export interface DelayOptions extends CallOptions {
@@ -72,9 +104,21 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { id } = await delayed.produceDelayed({ topic: 'orders', value: 'check payment' }, '30m')
    */
-  produceDelayed (message: ProduceMessage<Key, Value, HeaderValue>, level: DelayLevel, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayed (
+    message: ProduceMessage<Key, Value, HeaderValue>,
+    level: DelayLevel,
+    options?: DelayOptions
+  ): Promise<{ id: string }> {
     const number = typeof level === 'number' ? level : delayLevels.indexOf(level) + 1
-    if (delayLevels[number - 1] === undefined) return Promise.reject(invalidArgument('level', level, `1 to 18, or one of ${delayLevels.join(', ')}; produceDelayedAfter takes any other delay`))
+    if (delayLevels[number - 1] === undefined) {
+      return Promise.reject(
+        invalidArgument(
+          'level',
+          level,
+          `1 to 18, or one of ${delayLevels.join(', ')}; produceDelayedAfter takes any other delay`
+        )
+      )
+    }
     return this.#put(message, 'ringmq-delay-level', number, options)
   }
 
@@ -83,7 +127,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.produceDelayedAt({ topic: 'orders', value: 'happy new year' }, new Date('2027-01-01'))
    */
-  produceDelayedAt (message: ProduceMessage<Key, Value, HeaderValue>, at: Moment, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayedAt (
+    message: ProduceMessage<Key, Value, HeaderValue>,
+    at: Moment,
+    options?: DelayOptions
+  ): Promise<{ id: string }> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#put(message, 'ringmq-deliver-at', atMs, options)
@@ -94,14 +142,22 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
    */
-  produceDelayedAfter (message: ProduceMessage<Key, Value, HeaderValue>, delay: Duration, options?: DelayOptions): Promise<{ id: string }> {
+  produceDelayedAfter (
+    message: ProduceMessage<Key, Value, HeaderValue>,
+    delay: Duration,
+    options?: DelayOptions
+  ): Promise<{ id: string }> {
     const delayMs = durationMs(delay)
     if (delayMs === undefined) return Promise.reject(invalidArgument('delay', delay, allowedDuration))
     return this.#put(message, 'ringmq-delay-ms', delayMs, options)
   }
 
   /** The same as {@link produceDelayedAt}. */
-  sendDelayed (message: ProduceMessage<Key, Value, HeaderValue>, deliveryTime: Moment, options?: DelayOptions): Promise<{ id: string }> {
+  sendDelayed (
+    message: ProduceMessage<Key, Value, HeaderValue>,
+    deliveryTime: Moment,
+    options?: DelayOptions
+  ): Promise<{ id: string }> {
     return this.produceDelayedAt(message, deliveryTime, options)
   }
 
@@ -141,12 +197,18 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example for await (const { id, due } of delayed.list({ topic: 'orders' })) console.log(id, due)
    */
-  async * list (options: ListOptions): AsyncGenerator<DelayedMessage, void, undefined> {
+  async *list (options: ListOptions): AsyncGenerator<DelayedMessage, void, undefined> {
     const { topic, from, until, signal } = options ?? {}
     const problem = topicProblem(topic) ?? optionsProblem(options, listOptionNames)
     if (problem !== undefined) throw problem
-    const range = { fromMs: from === undefined ? 0 : requireMoment('from', from), untilMs: until === undefined ? -1 : requireMoment('until', until) }
-    const messages = await unlessAborted(signal, () => this.#parts.use(async ({ reports }) => reports.list(topic, range)))
+    const range = {
+      fromMs: from === undefined ? 0 : requireMoment('from', from),
+      untilMs: until === undefined ? -1 : requireMoment('until', until)
+    }
+    const messages = await unlessAborted(
+      signal,
+      () => this.#parts.use(async ({ reports }) => reports.list(topic, range))
+    )
     for (;;) {
       const { done, value } = await unlessAborted(signal, () => messages.next())
       if (done === true) return
@@ -160,7 +222,9 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example const { pending, nextDue } = await delayed.stats({ topic: 'orders' })
    */
   async stats (options: DelayedStatsOptions = {}): Promise<DelayedStats> {
-    if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
+    if (typeof options !== 'object' || options === null) {
+      throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
+    }
     const { topic, signal } = options
     const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
     if (problem !== undefined) throw problem
@@ -168,7 +232,12 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /** Not an async function: there may be 100,000 of these a second, and each promise costs. */
-  #put (given: ProduceMessage<Key, Value, HeaderValue>, header: Delay['header'], value: number, options: DelayOptions | undefined): Promise<{ id: string }> {
+  #put (
+    given: ProduceMessage<Key, Value, HeaderValue>,
+    header: Delay['header'],
+    value: number,
+    options: DelayOptions | undefined
+  ): Promise<{ id: string }> {
     const ownId = options?.ownId
     let message: RawMessage
     try {
@@ -176,8 +245,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     } catch (problem) {
       return Promise.reject(problem)
     }
-    const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ?? (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
-      ('ownId' in message ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options behind the delay') : undefined)
+    const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ??
+      (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
+      ('ownId' in message
+        ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options behind the delay')
+        : undefined)
     if (problem !== undefined) return Promise.reject(problem)
     if (ownId !== undefined && namedPartition(message, 'key') !== undefined) {
       warnOnce('the partition of a delayed message with an ownId has no effect: the own id chooses the partition')
@@ -188,10 +260,24 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return unlessAborted(options?.signal, () => this.#parts.use(({ writer }) => writer.put(message, delay)))
   }
 
-  #ask (action: 'query' | 'cancel' | 'reschedule', name: MessageName, dueMs: number | undefined, options: CallOptions | undefined): Promise<DelayedMessage> {
+  #ask (
+    action: 'query' | 'cancel' | 'reschedule',
+    name: MessageName,
+    dueMs: number | undefined,
+    options: CallOptions | undefined
+  ): Promise<DelayedMessage> {
     const place = typeof name === 'string' ? parseMessageId(name) : name
-    if (place === undefined) return Promise.reject(invalidArgument('id', name, 'the id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: { topic, ownId }'))
-    const problem = (typeof name === 'string' ? undefined : topicProblem(name?.topic) ?? ownIdProblem(name.ownId)) ?? optionsProblem(options, callOptionNames)
+    if (place === undefined) {
+      return Promise.reject(
+        invalidArgument(
+          'id',
+          name,
+          'the id of a delayed message, such as 4f1c22ab-0-17; an own id needs its topic: { topic, ownId }'
+        )
+      )
+    }
+    const problem = (typeof name === 'string' ? undefined : topicProblem(name?.topic) ?? ownIdProblem(name.ownId)) ??
+      optionsProblem(options, callOptionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return loaded.messages.ask(action, place, dueMs)

@@ -28,7 +28,10 @@ export interface Delay {
   readonly ownId: string | undefined
 }
 
-interface Batch { readonly builder: BatchBuilder, ownIds: number }
+interface Batch {
+  readonly builder: BatchBuilder
+  ownIds: number
+}
 interface Stored {
   readonly idPrefix: string
   readonly baseOffset: number
@@ -44,13 +47,19 @@ const ownIdsMax = 500
 /** How often a message is sent again because of others. */
 const roundsMax = 2 * ownIdsMax
 /** The partition does not know what this producer sent before. */
-const forgotten: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])
+const forgotten: ReadonlySet<string> = new Set([
+  'OUT_OF_ORDER_SEQUENCE_NUMBER',
+  'UNKNOWN_PRODUCER_ID',
+  'INVALID_PRODUCER_EPOCH'
+])
 
 export class DelayedWriter {
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #api: typeof delayedProduce | typeof halfPrepare
-  readonly #lanes = new Lanes<Batch, Stored>(() => { this.#producer = undefined })
+  readonly #lanes = new Lanes<Batch, Stored>(() => {
+    this.#producer = undefined
+  })
   readonly #headers = new HeaderBlock()
   /** Undefined: the next batch needs a new one, as nobody knows which sequence numbers are taken. */
   #producer: Promise<ProducerIdentity> | undefined
@@ -73,7 +82,12 @@ export class DelayedWriter {
   /** Resolves when the message is stored. What it holds while it waits is all that a call costs, so that is little. @throws RingMQError */
   put (message: RawMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
     if (!tracesSends()) return this.putUntraced(message, delay, isPart)
-    return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.putUntraced(message!, delay, isPart))
+    return traceSend(
+      this.#router.cluster,
+      [message],
+      false,
+      async ([message]) => await this.putUntraced(message!, delay, isPart)
+    )
   }
 
   /** As {@link put}, for a caller that has its own span. @param isPart  see {@link Admission.enter} */
@@ -85,9 +99,11 @@ export class DelayedWriter {
       const named = delay.ownId === undefined ? namedPartition(message, this.#partitioner) : undefined
       let topic = this.#router.get(message.topic)
       // A topic that seems to lack the partition may have got it since.
-      if (topic === undefined || (named ?? 0) >= topic.partitions.length) topic = await this.#router.find(message.topic, true)
+      if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
+        topic = await this.#router.find(message.topic, true)
+      }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
-      for (let round = 1; ; round++) {
+      for (let round = 1;; round++) {
         const { batch, answered } = this.#add(topic, named, message, delay)
         const index = batch.builder.count - 1
         const { idPrefix, baseOffset, refusal, badRecord } = await answered
@@ -108,13 +124,21 @@ export class DelayedWriter {
     headers.add(header, String(when))
     if (ownId !== undefined) headers.add('ringmq-delay-id', ownId)
     const bytes = (key?.length ?? 0) + (value?.length ?? 0) + headers.length
-    if (bytes > topic.bytesMax) throw new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and topic ${topic.name} takes at most ${topic.bytesMax} (max.message.bytes)`)
+    if (bytes > topic.bytesMax) {
+      throw new RingMQError(
+        'MESSAGE_TOO_LARGE',
+        `a message has ${bytes} bytes, and topic ${topic.name} takes at most ${topic.bytesMax} (max.message.bytes)`
+      )
+    }
 
     const partition = named ?? this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
-    const lane = this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#open(topic.name, partition))
+    const lane = this.#lanes.get(topic.name, partition) ??
+      this.#lanes.add(topic.name, partition, this.#open(topic.name, partition))
     const nowMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
     let load = lane.filling
-    if ((ownId !== undefined && load.batch.ownIds === ownIdsMax) || !load.batch.builder.append(key, value, nowMs, headers)) {
+    if (
+      (ownId !== undefined && load.batch.ownIds === ownIdsMax) || !load.batch.builder.append(key, value, nowMs, headers)
+    ) {
       load = lane.next()
       load.batch.builder.append(key, value, nowMs, headers)
     }
@@ -123,7 +147,10 @@ export class DelayedWriter {
   }
 
   #open (topic: string, partition: number): Lane<Batch, Stored> {
-    const begin = (): Batch => ({ builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)), ownIds: 0 })
+    const begin = (): Batch => ({
+      builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)),
+      ownIds: 0
+    })
     let producer: ProducerIdentity | undefined
     let topicId = ''
     let sequence = 0
@@ -157,9 +184,19 @@ export class DelayedWriter {
     return new Lane(begin, store, this.#router.cluster.timeoutMs)
   }
 
-  async #store (connection: Connection, topic: string, topicId: string, partition: number, records: Uint8Array): Promise<Stored> {
-    const request = { timeoutMs: brokerTimeoutMs(this.#router.cluster.answerMs), topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }] }
-    const { errorCode, errorMessage, badRecord, baseOffset } = (await askOwn(connection, this.#api, request)).topics[0]!.partitions[0]!
+  async #store (
+    connection: Connection,
+    topic: string,
+    topicId: string,
+    partition: number,
+    records: Uint8Array
+  ): Promise<Stored> {
+    const request = {
+      timeoutMs: brokerTimeoutMs(this.#router.cluster.answerMs),
+      topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }]
+    }
+    const { errorCode, errorMessage, badRecord, baseOffset } = (await askOwn(connection, this.#api, request)).topics[0]!
+      .partitions[0]!
     const refusal = errorCode === 0 ? undefined : topicError(topic, errorCode, errorMessage)
     if (refusal !== undefined && badRecord < 0) throw refusal
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, refusal, badRecord }

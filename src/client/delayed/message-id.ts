@@ -16,7 +16,8 @@ export function parseMessageId (text: string): MessagePlace | undefined {
   return topicPrefix === undefined ? undefined : { topicPrefix, partition: Number(partition), offset: Number(offset) }
 }
 
-export const formatMessageId = ({ topicPrefix, partition, offset }: MessagePlace): string => `${topicPrefix}-${partition}-${offset}`
+export const formatMessageId = ({ topicPrefix, partition, offset }: MessagePlace): string =>
+  `${topicPrefix}-${partition}-${offset}`
 
 /** What the ids of all messages of a partition begin with. */
 export const messageIdPrefix = (topicId: string, partition: number): string => `${topicId.slice(0, 8)}-${partition}-`

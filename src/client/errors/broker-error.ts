@@ -15,7 +15,8 @@ export class BrokerError extends RingMQError {
 /** A refusal that concerns one topic. Its message names the topic, unless the broker's text names it or a setting. */
 export function topicError (topic: string, errorCode: number, detail: string | null = null): BrokerError {
   const { message } = new BrokerError(errorCode, detail)
-  const isNamed = detail !== null && (errorCode === ErrorCode.INVALID_CONFIG || detail.split(/[^\w.-]+/).includes(topic))
+  const isNamed = detail !== null &&
+    (errorCode === ErrorCode.INVALID_CONFIG || detail.split(/[^\w.-]+/).includes(topic))
   return new BrokerError(errorCode, isNamed ? detail : `${message} (topic ${shown(topic)})`)
 }
 

@@ -3,7 +3,7 @@ import { RingMQError } from './error.ts'
 
 /** There a broker waits for the end of a line, and does not answer. */
 const usualJobsPort = ':11300'
-const jobsPortAdvice = 'clients of beanstalkd use this port; name that for Kafka\'s clients, by default 9092'
+const jobsPortAdvice = "clients of beanstalkd use this port; name that for Kafka's clients, by default 9092"
 
 /** What to tell somebody who got no answer from one of these addresses (`HOST:PORT`), if that is no wonder. */
 export function silentPortAdvice (addresses: readonly string[]): string | undefined {
@@ -21,7 +21,11 @@ export class ConnectionError extends RingMQError {
   /** The node id of the broker if its address came from cluster metadata; undefined if the user gave the address. */
   readonly node: number | undefined
 
-  constructor (address: HostPort, code: string, { node, cause }: { readonly node?: number | undefined, readonly cause?: unknown } = {}) {
+  constructor (
+    address: HostPort,
+    code: string,
+    { node, cause }: { readonly node?: number | undefined, readonly cause?: unknown } = {}
+  ) {
     const text = formatAddress(address)
     const advice = code === 'TIMEOUT' ? silentPortAdvice([text]) : undefined
     super(code, `${text}: ${code}${advice === undefined ? '' : ` (${advice})`}`, { canRetry: true, cause })

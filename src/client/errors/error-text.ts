@@ -8,7 +8,9 @@ const searchedLengthMax = 8192
 
 /** Returns at most `bytesMax` bytes. A long message is cut so that its causes still fit. It never throws. */
 export function errorText (error: unknown, bytesMax: number): string {
-  const parts = chainOf(error).map((link, i) => (i === 0 ? '' : '; caused by ') + withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax)))
+  const parts = chainOf(error).map((link, i) =>
+    (i === 0 ? '' : '; caused by ') + withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax))
+  )
   // The shortest parts take their share first, and leave the rest to the longer ones.
   const byLength = [...parts.keys()].sort((a, b) => parts[a]!.length - parts[b]!.length)
   let leftBytes = bytesMax
@@ -35,7 +37,9 @@ function textOf (error: unknown, showsCode: boolean): string {
     if (!(error instanceof Error)) return typeof error === 'string' ? error : inspect(error, { depth: 1 })
     const text = String(error)
     const { code } = error as { code?: unknown }
-    return (showsCode || error.message === '') && typeof code === 'string' && !text.includes(code) ? `${text} (${code})` : text
+    return (showsCode || error.message === '') && typeof code === 'string' && !text.includes(code)
+      ? `${text} (${code})`
+      : text
   } catch {
     return 'an error that cannot be shown'
   }

@@ -6,13 +6,34 @@ import { withoutSecrets } from '../../base/text/secrets.ts'
  * newer brokers have further codes, so any string can be compared with one.
  */
 export type RingMQErrorCode =
-  | 'INVALID_ARGUMENT' | 'CLOSED' | 'TIMEOUT' | 'ENDED' | 'GARBLED' | 'TOO_MANY_WAITING' | 'OUTCOME_UNKNOWN'
-  | 'NOT_ASSIGNED' | 'TRANSACTION_ABORTED' | 'TRANSACTION_TIMEOUT' | 'TRANSACTION_ENDED' | 'DECIDED_OTHERWISE'
-  | 'DESERIALIZER_FAILED'
-  | 'NOT_STARTED' | 'NOT_FOUND' | 'NOT_RESERVED' | 'TOO_MANY_ATTEMPTS' | 'QUEUE_FULL' | 'UNAVAILABLE' | 'STORAGE_FAILED'
-  | 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'ENOTFOUND' | 'EPIPE' | 'ETIMEDOUT'
-  | Exclude<ErrorName, 'NONE'>
-  | (string & {})
+  'INVALID_ARGUMENT' |
+  'CLOSED' |
+  'TIMEOUT' |
+  'ENDED' |
+  'GARBLED' |
+  'TOO_MANY_WAITING' |
+  'OUTCOME_UNKNOWN' |
+  'NOT_ASSIGNED' |
+  'TRANSACTION_ABORTED' |
+  'TRANSACTION_TIMEOUT' |
+  'TRANSACTION_ENDED' |
+  'DECIDED_OTHERWISE' |
+  'DESERIALIZER_FAILED' |
+  'NOT_STARTED' |
+  'NOT_FOUND' |
+  'NOT_RESERVED' |
+  'TOO_MANY_ATTEMPTS' |
+  'QUEUE_FULL' |
+  'UNAVAILABLE' |
+  'STORAGE_FAILED' |
+  'ECONNREFUSED' |
+  'ECONNRESET' |
+  'EHOSTUNREACH' |
+  'ENOTFOUND' |
+  'EPIPE' |
+  'ETIMEDOUT' |
+  Exclude<ErrorName, 'NONE'> |
+  (string & {})
 
 /**
  * Every failure that the client and the job library report is one of these. Its `code` names the cause:
@@ -54,7 +75,11 @@ export class RingMQError extends Error {
   /** The same call may succeed later. What it wanted may be done already, where the answer was lost. */
   readonly canRetry: boolean
 
-  constructor (code: RingMQErrorCode, message: string, { canRetry = false, cause }: { readonly canRetry?: boolean, readonly cause?: unknown } = {}) {
+  constructor (
+    code: RingMQErrorCode,
+    message: string,
+    { canRetry = false, cause }: { readonly canRetry?: boolean, readonly cause?: unknown } = {}
+  ) {
     super(message, cause === undefined ? undefined : { cause })
     this.code = code
     this.canRetry = canRetry
@@ -74,6 +99,10 @@ const shownLength = 100
 
 /** A value as an error message quotes it: short, and without the password of a URL. */
 export function shown (value: unknown): string {
-  const text = typeof value === 'string' ? JSON.stringify(withoutSecrets(value)) : typeof value === 'object' && value !== null ? `an object (${value.constructor?.name ?? 'without a class'})` : String(value)
+  const text = typeof value === 'string'
+    ? JSON.stringify(withoutSecrets(value))
+    : typeof value === 'object' && value !== null
+    ? `an object (${value.constructor?.name ?? 'without a class'})`
+    : String(value)
   return text.length > shownLength ? `${text.slice(0, shownLength)}…` : text
 }

@@ -27,11 +27,23 @@ export interface HalfMessage {
 
 const pageMessages = 1000
 
-export async function * listHalves (router: TopicRouter, topic: KnownTopic, inDoubtOnly: boolean): AsyncGenerator<HalfMessage, void, undefined> {
+export async function* listHalves (
+  router: TopicRouter,
+  topic: KnownTopic,
+  inDoubtOnly: boolean
+): AsyncGenerator<HalfMessage, void, undefined> {
   for (const { index: partition } of topic.partitions) {
     for (let afterOffset = -1, isLast = false; !isLast;) {
-      const page = await askPartition(router, halfState, topic, { index: partition, afterOffset }, { inDoubtOnly, limit: pageMessages })
-      if (page === undefined) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic.name} was deleted`, false)
+      const page = await askPartition(
+        router,
+        halfState,
+        topic,
+        { index: partition, afterOffset },
+        { inDoubtOnly, limit: pageMessages }
+      )
+      if (page === undefined) {
+        throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic.name} was deleted`, false)
+      }
       for (const { offset, ownId, state, dueMs, attempts: checks, bytes } of page.messages) {
         const slash = ownId!.indexOf('/')
         yield {

@@ -64,12 +64,16 @@ export class TransactionChecks {
   async run (): Promise<void> {
     const { draining } = this.#handlers
     // Brokers then give their checks to other producers of the group.
-    draining.addEventListener('abort', () => { for (const connection of this.#connections.values()) connection.close() })
+    draining.addEventListener('abort', () => {
+      for (const connection of this.#connections.values()) connection.close()
+    })
     for (let failures = 0; !draining.aborted;) {
       try {
         const topics = await this.#cluster.existingTopics(this.#options.topics)
         const endMs = systemClock.monotonicMs() + this.#roundMs
-        const rounds = [...questionsOf(topics)].map(async ([node, question]) => await this.#askBroker(node, question, new Map(topics.map(topic => [topic.name, topic])), endMs))
+        const rounds = [...questionsOf(topics)].map(async ([node, question]) =>
+          await this.#askBroker(node, question, new Map(topics.map(topic => [topic.name, topic])), endMs)
+        )
         const isGood = (await Promise.all(rounds)).every(good => good)
         if (isGood && rounds.length > 0) {
           failures = 0
@@ -85,13 +89,25 @@ export class TransactionChecks {
   }
 
   /** @returns false: it does not lead all that it was asked about, or cannot be asked */
-  async #askBroker (node: number, topics: Question, known: ReadonlyMap<string, TopicInfo>, endMs: number): Promise<boolean> {
+  async #askBroker (
+    node: number,
+    topics: Question,
+    known: ReadonlyMap<string, TopicInfo>,
+    endMs: number
+  ): Promise<boolean> {
     const { group: groupId } = this.#options
     try {
       for (let leftMs = endMs - systemClock.monotonicMs(); leftMs > 0; leftMs = endMs - systemClock.monotonicMs()) {
         const connection = await this.#connection(node)
-        const answer = await askOwn(connection, halfCheck, { groupId, maxWaitMs: Math.ceil(leftMs), limit: messagesMax, topics })
-        const partitions = answer.topics.flatMap(({ name, partitions }) => partitions.map(partition => ({ topic: known.get(name)!, partition })))
+        const answer = await askOwn(connection, halfCheck, {
+          groupId,
+          maxWaitMs: Math.ceil(leftMs),
+          limit: messagesMax,
+          topics
+        })
+        const partitions = answer.topics.flatMap(({ name, partitions }) =>
+          partitions.map(partition => ({ topic: known.get(name)!, partition }))
+        )
         await this.#handlers.track(async () => {
           await Promise.all(partitions.map(async ({ topic, partition }) => await this.#decideAll(topic, partition)))
         })
@@ -160,13 +176,29 @@ export class TransactionChecks {
     this.#problem = problem
     const { group, onError } = this.#options
     if (onError != null) guarded(onError)(error)
-    else process.emitWarning(`the half messages of group ${group} cannot be checked, which is tried again: ${text}`, 'RingMQWarning')
+    else {
+      process.emitWarning(
+        `the half messages of group ${group} cannot be checked, which is tried again: ${text}`,
+        'RingMQWarning'
+      )
+    }
   }
 }
 
 /** What each broker is asked: about all partitions that it leads. */
 function questionsOf (topics: readonly TopicInfo[]): Map<number, Question> {
-  const led = topics.flatMap(({ name, partitions }) => partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ name, index, leader })))
-  return new Map([...Map.groupBy(led, ({ leader }) => leader)].map(([leader, ofLeader]) =>
-    [leader, [...Map.groupBy(ofLeader, ({ name }) => name)].map(([name, same]) => ({ name, partitions: same.map(({ index }) => ({ index })) }))]))
+  const led = topics.flatMap(({ name, partitions }) =>
+    partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ name, index, leader }))
+  )
+  return new Map(
+    [...Map.groupBy(led, ({ leader }) => leader)].map((
+      [leader, ofLeader]
+    ) => [
+      leader,
+      [...Map.groupBy(ofLeader, ({ name }) => name)].map(([name, same]) => ({
+        name,
+        partitions: same.map(({ index }) => ({ index }))
+      }))
+    ])
+  )
 }

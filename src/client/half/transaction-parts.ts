@@ -32,8 +32,13 @@ export class TransactionParts {
    * @param checkAfterMs  undefined: as its topic says
    */
   async prepare (message: RawMessage, transaction: string, checkAfterMs: number | undefined): Promise<{ id: string }> {
-    const headers = checkAfterMs === undefined ? message.headers : { ...message.headers, 'ringmq-check-after-ms': String(checkAfterMs) }
-    return await this.#writer.put({ ...message, headers }, { header: 'ringmq-transaction', value: transaction, ownId: undefined })
+    const headers = checkAfterMs === undefined
+      ? message.headers
+      : { ...message.headers, 'ringmq-check-after-ms': String(checkAfterMs) }
+    return await this.#writer.put(
+      { ...message, headers },
+      { header: 'ringmq-transaction', value: transaction, ownId: undefined }
+    )
   }
 
   /** @param messageId  one that {@link parseMessageId} takes */
@@ -43,7 +48,10 @@ export class TransactionParts {
 
   /** Resolves when the client begins to close and the running checks have ended. */
   async answerChecks (options: Omit<CheckOptions, 'decide'>): Promise<void> {
-    const checks = new TransactionChecks(this.#router.cluster, this.handlers, { ...options, decide: async (messageId, decision) => await this.decide(messageId, decision) })
+    const checks = new TransactionChecks(this.#router.cluster, this.handlers, {
+      ...options,
+      decide: async (messageId, decision) => await this.decide(messageId, decision)
+    })
     await runOutsideSpans(async () => await checks.run())
   }
 }

@@ -9,8 +9,15 @@
  */
 import { cryptoChance, uuidHex } from '../../base/prng.ts'
 import {
-  allowedDuration, type Bytes, type CallOptions, type Duration, durationMs, type HeaderValue, optionsProblem,
-  type ProduceMessage, unlessAborted
+  allowedDuration,
+  type Bytes,
+  type CallOptions,
+  type Duration,
+  durationMs,
+  type HeaderValue,
+  optionsProblem,
+  type ProduceMessage,
+  unlessAborted
 } from '../arguments.ts'
 import type { DelayedMessage } from '../delayed/delayed-message.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
@@ -51,12 +58,20 @@ export interface TransactionListener {
    * @param messageId  of the half message, which is stored
    * @param message    as it was sent. A program that sends lists as headers declares it with `HeaderValue`
    */
-  executeLocalTransaction (transactionId: string, messageId: string, message: ProduceMessage): TransactionState | Promise<TransactionState>
+  executeLocalTransaction(
+    transactionId: string,
+    messageId: string,
+    message: ProduceMessage
+  ): TransactionState | Promise<TransactionState>
   /**
    * Says what became of a transaction whose decision is late, as after a crash. Any producer of the group may be asked, not just the one that
    * began it, and more than once. A transaction of which nothing is found did not happen, if it cannot be running any more.
    */
-  checkLocalTransaction (transactionId: string, messageId: string, message: CheckedMessage): TransactionState | Promise<TransactionState>
+  checkLocalTransaction(
+    transactionId: string,
+    messageId: string,
+    message: CheckedMessage
+  ): TransactionState | Promise<TransactionState>
 }
 
 /** Options of `client.transactionProducer()`. */
@@ -90,7 +105,9 @@ export interface TransactionResult {
   readonly offset: number | null
 }
 
-const optionNames = ['group', 'topics', 'listener', 'onError'] as const satisfies ReadonlyArray<keyof TransactionOptions>
+const optionNames = ['group', 'topics', 'listener', 'onError'] as const satisfies ReadonlyArray<
+  keyof TransactionOptions
+>
 const sendOptionNames = ['transactionId', 'checkAfter', 'signal'] as const satisfies ReadonlyArray<keyof SendOptions>
 const states: readonly unknown[] = Object.values(TransactionState)
 const groupPattern = /^[A-Za-z0-9._-]+$/
@@ -112,7 +129,8 @@ export class TransactionProducer {
     checkOptions(options)
     this.#options = options
     this.#parts = load()
-    const check: CheckOptions['check'] = async (transactionId, messageId, message) => await this.#check(transactionId, messageId, message)
+    const check: CheckOptions['check'] = async (transactionId, messageId, message) =>
+      await this.#check(transactionId, messageId, message)
     this.#parts.then(async parts => await parts.answerChecks({ ...options, check })).catch(() => {}) // calls hear of it
   }
 
@@ -125,27 +143,52 @@ export class TransactionProducer {
    * @example const { state } = await producer.sendTransactional({ topic: 'orders', value: 'paid' }, { transactionId: 'order-17' })
    */
   async sendTransactional (
-    message: ProduceMessage<Bytes, Bytes, HeaderValue>, options: SendOptions = {}
+    message: ProduceMessage<Bytes, Bytes, HeaderValue>,
+    options: SendOptions = {}
   ): Promise<TransactionResult> {
     const { group, topics, listener } = this.#options
     const { transactionId = uuidHex(cryptoChance), checkAfter, signal } = options
     const problem = messageToSendProblem(message, 'key', produceFields) ?? optionsProblem(options, sendOptionNames)
     if (problem !== undefined) throw problem
-    if (!topics.includes(message.topic)) throw invalidArgument('topic', message.topic, `the topics of this producer (${topics.join(', ')}): it answers the checks of no others`)
+    if (!topics.includes(message.topic)) {
+      throw invalidArgument(
+        'topic',
+        message.topic,
+        `the topics of this producer (${topics.join(', ')}): it answers the checks of no others`
+      )
+    }
     const name = `${group}/${transactionId}`
-    if (typeof transactionId !== 'string' || transactionId === '' || Buffer.byteLength(name) > nameBytesMax) throw invalidArgument('transactionId', transactionId, `a text that has, with the group, at most ${nameBytesMax} bytes`)
+    if (typeof transactionId !== 'string' || transactionId === '' || Buffer.byteLength(name) > nameBytesMax) {
+      throw invalidArgument(
+        'transactionId',
+        transactionId,
+        `a text that has, with the group, at most ${nameBytesMax} bytes`
+      )
+    }
     const checkAfterMs = checkAfter === undefined ? undefined : durationMs(checkAfter)
-    if (checkAfter !== undefined && checkAfterMs === undefined) throw invalidArgument('checkAfter', checkAfter, allowedDuration)
-    if (this.#open.has(transactionId)) throw invalidArgument('transactionId', transactionId, 'an id whose transaction is not running')
+    if (checkAfter !== undefined && checkAfterMs === undefined) {
+      throw invalidArgument('checkAfter', checkAfter, allowedDuration)
+    }
+    if (this.#open.has(transactionId)) {
+      throw invalidArgument('transactionId', transactionId, 'an id whose transaction is not running')
+    }
     this.#open.add(transactionId)
     try {
       const parts = await this.#parts
       // `close` waits for all three steps, and lets the listener use the client meanwhile.
       return await parts.handlers.track(async () => {
-        const { id: messageId } = await unlessAborted(signal, async () => await parts.prepare(message, name, checkAfterMs))
+        const { id: messageId } = await unlessAborted(
+          signal,
+          async () => await parts.prepare(message, name, checkAfterMs)
+        )
         const state = await listener.executeLocalTransaction(transactionId, messageId, message as ProduceMessage)
         checkState('executeLocalTransaction', state)
-        return { transactionId, messageId, state, offset: state === 'unknown' ? null : await decide(parts, messageId, state) }
+        return {
+          transactionId,
+          messageId,
+          state,
+          offset: state === 'unknown' ? null : await decide(parts, messageId, state)
+        }
       })
     } finally {
       this.#open.delete(transactionId)
@@ -163,7 +206,9 @@ export class TransactionProducer {
   }
 
   async #decide (messageId: string, decision: Decision, options: CallOptions | undefined): Promise<DecidedMessage> {
-    if (parseMessageId(messageId) === undefined) throw invalidArgument('messageId', messageId, 'the id of a half message, such as 4f1c22ab-0-17')
+    if (parseMessageId(messageId) === undefined) {
+      throw invalidArgument('messageId', messageId, 'the id of a half message, such as 4f1c22ab-0-17')
+    }
     return await unlessAborted(options?.signal, async () => await (await this.#parts).decide(messageId, decision))
   }
 
@@ -186,9 +231,12 @@ async function decide (parts: TransactionParts, messageId: string, decision: Dec
   }
   const { state, deliveredOffset } = decided
   if (state !== (decision === 'commit' ? 'rolledBack' : 'delivered')) return deliveredOffset
-  throw new RingMQError('DECIDED_OTHERWISE', decision === 'commit'
-    ? `message ${messageId} was rolled back before its transaction was committed: by the answer to a check, or by an operator`
-    : `message ${messageId} was sent before its transaction was rolled back: by the answer to a check, or by an operator`)
+  throw new RingMQError(
+    'DECIDED_OTHERWISE',
+    decision === 'commit'
+      ? `message ${messageId} was rolled back before its transaction was committed: by the answer to a check, or by an operator`
+      : `message ${messageId} was sent before its transaction was rolled back: by the answer to a check, or by an operator`
+  )
 }
 
 function checkState (source: string, state: unknown): void {
@@ -196,12 +244,24 @@ function checkState (source: string, state: unknown): void {
 }
 
 function checkOptions (options: TransactionOptions): void {
-  if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { group: 'shop', topics: ['orders'], listener }")
+  if (typeof options !== 'object' || options === null) {
+    throw invalidArgument('options', options, "an object such as { group: 'shop', topics: ['orders'], listener }")
+  }
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   const { group, topics, listener, onError } = options
   if (onError != null && typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
-  if (typeof group !== 'string' || !groupPattern.test(group) || group.length >= nameBytesMax) throw invalidArgument('group', group, 'a name of letters, digits, dot, underscore and hyphen')
-  if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
-  if (typeof listener?.executeLocalTransaction !== 'function' || typeof listener.checkLocalTransaction !== 'function') throw invalidArgument('listener', listener, 'an object with the functions executeLocalTransaction and checkLocalTransaction')
+  if (typeof group !== 'string' || !groupPattern.test(group) || group.length >= nameBytesMax) {
+    throw invalidArgument('group', group, 'a name of letters, digits, dot, underscore and hyphen')
+  }
+  if (
+    !Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')
+  ) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
+  if (typeof listener?.executeLocalTransaction !== 'function' || typeof listener.checkLocalTransaction !== 'function') {
+    throw invalidArgument(
+      'listener',
+      listener,
+      'an object with the functions executeLocalTransaction and checkLocalTransaction'
+    )
+  }
 }

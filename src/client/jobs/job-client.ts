@@ -83,7 +83,11 @@ const tubesMax = 100_000
 const abortMsMax = 2000
 /** What is refused with one of them is certainly not done. */
 const refusals: ReadonlySet<string> = new Set([
-  ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.THROTTLING_QUOTA_EXCEEDED, ErrorCode.KAFKA_STORAGE_ERROR
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.THROTTLING_QUOTA_EXCEEDED,
+  ErrorCode.KAFKA_STORAGE_ERROR
 ].map(errorName))
 const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have had its effect'
 
@@ -112,7 +116,9 @@ export class JobClient {
   /** Puts all of them or none. @returns their ids, in the same order; those of jobs that were there before have `isNew` false */
   async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
     const request = { jobs: jobs.map(({ uniqueId = '', ...job }) => ({ ...job, ownId: uniqueId })) }
-    const { ids, known } = await this.#ask(jobPut, () => request, { canRepeat: request.jobs.every(({ ownId }) => ownId !== '') })
+    const { ids, known } = await this.#ask(jobPut, () => request, {
+      canRepeat: request.jobs.every(({ ownId }) => ownId !== '')
+    })
     const before = new Set(known)
     return ids.map((id, index) => ({ id, isNew: !before.has(index) }))
   }
@@ -122,12 +128,20 @@ export class JobClient {
    * @returns none if there are none in time
    * @throws RingMQError  TOO_MANY_WAITING
    */
-  async reserve (tubes: readonly string[], { limit = 1, token, waitMs = 0, signal }: ReserveJobs): Promise<ClaimedJob[]> {
+  async reserve (
+    tubes: readonly string[],
+    { limit = 1, token, waitMs = 0, signal }: ReserveJobs
+  ): Promise<ClaimedJob[]> {
     if (waitMs <= 0) return (await this.#ask(jobReserve, () => ({ tubes, limit, token }))).jobs
     const endMs = systemClock.monotonicMs() + waitMs
     const leftMs = (): number => signal?.aborted === true ? 0 : Math.max(0, endMs - systemClock.monotonicMs())
     // A broker that hangs is noticed while others wait.
-    const request = (): RequestToWrite<typeof jobReserve> => ({ tubes, limit, token, maxWaitMs: Math.ceil(Math.min(leftMs(), this.#cluster.answerMs / 2)) })
+    const request = (): RequestToWrite<typeof jobReserve> => ({
+      tubes,
+      limit,
+      token,
+      maxWaitMs: Math.ceil(Math.min(leftMs(), this.#cluster.answerMs / 2))
+    })
     return await this.#waits.with(async connect => {
       let connection: Connection | undefined
       const { promise: givenUp, resolve: giveUp } = Promise.withResolvers<ClaimedJob[]>()
@@ -183,7 +197,9 @@ export class JobClient {
       }
     }, {
       take: ({ jobs }) => {
-        for (const [i, { errorCode, isDone, isRepeated }] of jobs.entries()) if (errorCode === ErrorCode.NONE) done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1 }
+        for (const [i, { errorCode, isDone, isRepeated }] of jobs.entries()) {
+          if (errorCode === ErrorCode.NONE) done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1 }
+        }
         open = open.filter(index => done[index] === undefined)
         for (const { errorCode } of jobs) check(errorCode)
       }
@@ -198,7 +214,9 @@ export class JobClient {
 
   /** Returns up to 1,000 jobs that leave a state of a tube first, without reserving them. Of large ones there are fewer, but at least one. */
   async first (tube: string, state: JobState, limit: number): Promise<SeenJob[]> {
-    return (await this.#ask(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs.map(seen)
+    return (await this.#ask(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs.map(
+      seen
+    )
   }
 
   /** Returns what is in each tube, of up to 100,000, or in this one if it is there. */
@@ -223,7 +241,9 @@ export class JobClient {
   }
 
   async #ask<A extends JobApi> (
-    api: A, request: () => RequestToWrite<A>, { canRepeat = true, connect, take }: AskOptions<A> = {}
+    api: A,
+    request: () => RequestToWrite<A>,
+    { canRepeat = true, connect, take }: AskOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
     const leader = this.#leader
     let isSent = false
@@ -248,4 +268,7 @@ export class JobClient {
   }
 }
 
-const seen = ({ state, ...job }: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({ ...job, state: states[state]! })
+const seen = ({ state, ...job }: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({
+  ...job,
+  state: states[state]!
+})

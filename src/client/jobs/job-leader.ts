@@ -42,7 +42,9 @@ export class JobLeader {
   /** Returns the node id of the leader. @throws BrokerError  LEADER_NOT_AVAILABLE */
   async find (): Promise<number> {
     if (this.#node !== noLeader) return this.#node
-    return await (this.#finding ??= this.watch(noLeader, this.#lookUp()).finally(() => { this.#finding = undefined }))
+    return await (this.#finding ??= this.watch(noLeader, this.#lookUp()).finally(() => {
+      this.#finding = undefined
+    }))
   }
 
   /** A request to this broker has failed, so the next one looks the leader up. */
@@ -109,7 +111,9 @@ export class JobLeader {
     // A leader that hands over responds to recent requests by itself.
     for (const { node, isSlow, fail } of this.#watched) {
       if (!isSlow || node === leader) continue
-      fail(new BrokerError(ErrorCode.REQUEST_TIMED_OUT, `no response came, and broker ${leader} leads the job queue now`))
+      fail(
+        new BrokerError(ErrorCode.REQUEST_TIMED_OUT, `no response came, and broker ${leader} leads the job queue now`)
+      )
     }
   }
 }

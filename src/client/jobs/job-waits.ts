@@ -27,7 +27,9 @@ export class JobWaits {
 
   /** @param run  gets what connects it to a broker: each time with the same connection, as long as that is open. @throws RingMQError  TOO_MANY_WAITING */
   async with<T> (run: (connect: (node: number) => Promise<Connection>) => Promise<T>): Promise<T> {
-    if (this.#used >= waitsMax) throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests wait for jobs already`, { canRetry: true })
+    if (this.#used >= waitsMax) {
+      throw new RingMQError('TOO_MANY_WAITING', `${waitsMax} requests wait for jobs already`, { canRetry: true })
+    }
     this.#used++
     let line: Line | undefined
     let isOver = false

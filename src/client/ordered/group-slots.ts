@@ -12,8 +12,8 @@ import type { TopicRouter } from '../cluster/topic-router.ts'
 
 /** Told once. */
 export interface Waiter {
-  found (partition: number): void
-  failed (error: unknown): void
+  found(partition: number): void
+  failed(error: unknown): void
 }
 
 interface TopicSlots {
@@ -47,7 +47,9 @@ export class GroupSlots {
    * @param messages  of one topic
    * @returns whether all have one
    */
-  place (messages: ReadonlyArray<{ readonly topic: string, readonly messageGroup: string, partition: number | undefined }>): boolean {
+  place (
+    messages: ReadonlyArray<{ readonly topic: string, readonly messageGroup: string, partition: number | undefined }>
+  ): boolean {
     if (messages.length === 0) return true
     const { partitions, waiting } = this.#of(messages[0]!.topic)
     let isComplete = true
@@ -69,7 +71,11 @@ export class GroupSlots {
       return
     }
     slots.waiting.set(slot, [waiter])
-    if (slots.toAsk.push(slot) === 1) setImmediate(() => { this.#ask(topic, slots).catch(() => {}) }) // it tells who waits
+    if (slots.toAsk.push(slot) === 1) {
+      setImmediate(() => {
+        this.#ask(topic, slots).catch(() => {})
+      }) // it tells who waits
+    }
   }
 
   async #ask (name: string, slots: TopicSlots): Promise<void> {
@@ -93,7 +99,10 @@ export class GroupSlots {
     }
   }
 
-  async #partitionsOf (name: string, slots: readonly number[]): Promise<{ readonly id: string, readonly partitions: readonly number[] }> {
+  async #partitionsOf (
+    name: string,
+    slots: readonly number[]
+  ): Promise<{ readonly id: string, readonly partitions: readonly number[] }> {
     const { cluster } = this.#router
     let isAgain = false
     return await retrying(cluster.timeoutMs, async inTime => {
@@ -102,7 +111,9 @@ export class GroupSlots {
       isAgain = true
       const connection = await inTime(cluster.any())
       const request = { topicId: id.replaceAll('-', ''), slots }
-      const { errorCode, errorMessage, partitions } = await inTime(askOwn(connection, orderedSlots, request, orderedMessages))
+      const { errorCode, errorMessage, partitions } = await inTime(
+        askOwn(connection, orderedSlots, request, orderedMessages)
+      )
       checkTopic(name, errorCode, errorMessage)
       return { id, partitions }
     })
@@ -111,12 +122,19 @@ export class GroupSlots {
   #of (name: string): TopicSlots {
     const id = this.#router.get(name)?.id
     const known = this.#topics.get(name)
-    if (known !== undefined && (id === undefined || known.id === undefined || known.id === id || known.waiting.size > 0)) return known
+    if (
+      known !== undefined && (id === undefined || known.id === undefined || known.id === id || known.waiting.size > 0)
+    ) return known
     if (known === undefined && this.#topics.size >= topicsMax) {
       const idle = this.#topics.entries().find(([, { waiting }]) => waiting.size === 0)
       if (idle !== undefined) this.#topics.delete(idle[0])
     }
-    const slots: TopicSlots = { id, partitions: new Uint16Array(slotCount).fill(unknown), waiting: new Map(), toAsk: [] }
+    const slots: TopicSlots = {
+      id,
+      partitions: new Uint16Array(slotCount).fill(unknown),
+      waiting: new Map(),
+      toAsk: []
+    }
     this.#topics.set(name, slots)
     return slots
   }

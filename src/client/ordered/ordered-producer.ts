@@ -6,7 +6,12 @@ import { type Bytes, type HeaderValue, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import {
-  type MessageToSend, messageToSendProblem, type RawSend, sendFields, type SentMessage, warnOfSendOptions
+  type MessageToSend,
+  messageToSendProblem,
+  type RawSend,
+  sendFields,
+  type SentMessage,
+  warnOfSendOptions
 } from '../producer/message-to-send.ts'
 import type { GroupedMessage, OrderedWriter } from './ordered-writer.ts'
 import type { ProducerOptions } from '../producer/producer-options.ts'
@@ -14,22 +19,31 @@ import { type AnySerializers, checkSerializers, serialized } from '../producer/s
 import { warnOnce } from '../warnings.ts'
 
 /** Options of `client.orderedProducer()`. The order needs the acknowledgement of all replicas, and a partition that only the group decides. */
-export type OrderedProducerOptions<Key = Bytes, Value = Bytes> =
-  Omit<ProducerOptions<Key, Value>, 'acks' | 'partitioner' | 'transactionalId' | 'timeout'>
+export type OrderedProducerOptions<Key = Bytes, Value = Bytes> = Omit<
+  ProducerOptions<Key, Value>,
+  'acks' | 'partitioner' | 'transactionalId' | 'timeout'
+>
 
 /** A message of a group, whose topic and partition are known. */
-export type MessageContent<Key = Bytes, Value = Bytes, Header extends HeaderValue = HeaderValue> =
-  Omit<MessageToSend<Key, Value, Header>, 'topic' | 'partition'>
+export type MessageContent<Key = Bytes, Value = Bytes, Header extends HeaderValue = HeaderValue> = Omit<
+  MessageToSend<Key, Value, Header>,
+  'topic' | 'partition'
+>
 
 /** A message that stays in order with the others of its group. */
 export interface OrderedMessage<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
-  extends MessageContent<Key, Value, Header> {
+  extends MessageContent<Key, Value, Header>
+{
   /** What belongs together, such as the number of a customer. It is also the message's key, unless that has one. */
   readonly messageGroup: string
 }
 
 const optionNames = [
-  'linger', 'batchBytes', 'compression', 'compressionThreshold', 'serializers'
+  'linger',
+  'batchBytes',
+  'compression',
+  'compressionThreshold',
+  'serializers'
 ] as const satisfies ReadonlyArray<keyof OrderedProducerOptions>
 const fields = ['messageGroup', ...sendFields]
 
@@ -64,10 +78,13 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * await producer.sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'ordered' }, { messageGroup: 'anna', value: 'paid' }])
    */
   async sendOrderedMessages (
-    topic: string, messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
+    topic: string,
+    messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
   ): Promise<SentMessage[]> {
     warnOfSendOptions(arguments[2])
-    if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
+    if (!Array.isArray(messages)) {
+      throw invalidArgument('messages', messages, "a list such as [{ messageGroup: 'anna', value: 'paid' }]")
+    }
     return await this.#send(messages.map(message => this.#grouped(topic, message.messageGroup, message)))
   }
 
@@ -80,7 +97,9 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * @example await producer.sendMessageGroupBatch('orders', 'anna', [{ value: 'ordered' }, { value: 'paid' }])
    */
   async sendMessageGroupBatch (
-    topic: string, messageGroup: string, messages: ReadonlyArray<MessageContent<Key, Value>>
+    topic: string,
+    messageGroup: string,
+    messages: ReadonlyArray<MessageContent<Key, Value>>
   ): Promise<SentMessage[]> {
     warnOfSendOptions(arguments[3])
     if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ value: 'paid' }]")
@@ -93,7 +112,10 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
    * @example await producer.sendSingleOrderedMessage('orders', 'anna', 'order-17', 'paid')
    */
   async sendSingleOrderedMessage (
-    topic: string, messageGroup: string, key: Key | null | undefined, value: Value | null
+    topic: string,
+    messageGroup: string,
+    key: Key | null | undefined,
+    value: Value | null
   ): Promise<SentMessage> {
     warnOfSendOptions(arguments[4])
     return await this.#sendOne(this.#grouped(topic, messageGroup, { key, value }))
@@ -121,7 +143,9 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }
 
   #grouped (topic: string, messageGroup: string, given: MessageContent<Key, Value>): GroupedMessage {
-    if (typeof messageGroup !== 'string' || messageGroup === '') throw invalidArgument('messageGroup', messageGroup, 'a text that the messages of a group have in common')
+    if (typeof messageGroup !== 'string' || messageGroup === '') {
+      throw invalidArgument('messageGroup', messageGroup, 'a text that the messages of a group have in common')
+    }
     const content = serialized<RawSend>(given, this.#serializers)
     if (content?.partition !== undefined && !('offset' in content)) {
       warnOnce('the partition of an ordered message has no effect: its message group chooses the partition')
@@ -135,7 +159,9 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function orderedOptions (options: OrderedProducerOptions<never, never> = {}): ProducerOptions<never, never> {
-  if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
+  if (typeof options !== 'object' || options === null) {
+    throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
+  }
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   return { ...options, partitioner: 'manual' }

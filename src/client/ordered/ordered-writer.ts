@@ -27,7 +27,9 @@ export class OrderedWriter {
 
   /** Resolves when it is stored. Messages of a group are stored in the order of the calls. */
   send (message: GroupedMessage): Promise<SentMessage> {
-    return this.#slots.place([message]) ? this.#writer.messages.send(message, false) : this.write([message]).then(([sent]) => sent!)
+    return this.#slots.place([message])
+      ? this.#writer.messages.send(message, false)
+      : this.write([message]).then(([sent]) => sent!)
   }
 
   /** As {@link send}. @param messages  of one topic */

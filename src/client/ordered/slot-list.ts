@@ -20,18 +20,29 @@ export interface PlacedGroup {
 }
 
 async function partitionsOf (cluster: Cluster, name: string): Promise<readonly number[]> {
-  const { errorCode, errorMessage, partitions } = await askOwn(await cluster.any(), orderedSlots, { name, slots: [] }, orderedMessages)
+  const { errorCode, errorMessage, partitions } = await askOwn(
+    await cluster.any(),
+    orderedSlots,
+    { name, slots: [] },
+    orderedMessages
+  )
   check(errorCode, errorMessage)
   return partitions
 }
 
 export async function orderedTopic (cluster: Cluster, { name, partitions }: TopicInfo): Promise<OrderedTopic> {
   const slots = new Array<number>(partitions.length).fill(0)
-  for (const partition of await partitionsOf(cluster, name)) if (partition >= 0) slots[partition] = (slots[partition] ?? 0) + 1
+  for (const partition of await partitionsOf(cluster, name)) {
+    if (partition >= 0) slots[partition] = (slots[partition] ?? 0) + 1
+  }
   return { topic: name, slots }
 }
 
-export async function placedGroups (cluster: Cluster, topic: string, messageGroups: readonly string[]): Promise<PlacedGroup[]> {
+export async function placedGroups (
+  cluster: Cluster,
+  topic: string,
+  messageGroups: readonly string[]
+): Promise<PlacedGroup[]> {
   const partitions = await partitionsOf(cluster, topic)
   return messageGroups.map(messageGroup => {
     const slot = slotOf(messageGroup)

@@ -23,7 +23,7 @@ export interface BatchLane<Batch, Answer> {
   /** What takes calls now. */
   readonly filling: Load<Batch, Answer>
   /** Begins another batch: the one that fills is full. */
-  next (): Load<Batch, Answer>
+  next(): Load<Batch, Answer>
 }
 
 interface OpenLoad<Batch, Answer> extends Load<Batch, Answer> {

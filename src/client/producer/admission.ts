@@ -25,7 +25,11 @@ export class Admission {
   enter (bytes: number, isPart = false): void {
     if (this.closing.aborted && !isPart) throw new ClosedError()
     if (this.#bytes + bytes + callBytes > waitingBytesMax && this.#calls > 0) {
-      throw new RingMQError('TOO_MANY_WAITING', `too many calls wait for an answer (${this.#calls}, with ${this.#bytes} bytes): await some of them first`, { canRetry: true })
+      throw new RingMQError(
+        'TOO_MANY_WAITING',
+        `too many calls wait for an answer (${this.#calls}, with ${this.#bytes} bytes): await some of them first`,
+        { canRetry: true }
+      )
     }
     this.#calls++
     this.#bytes += bytes + callBytes

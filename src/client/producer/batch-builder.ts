@@ -53,15 +53,25 @@ export class BatchBuilder {
   }
 
   /** Adds a record, unless the batch is too full for it: then it returns false and the caller begins another. A first record always fits. */
-  append (key: Uint8Array | null, value: Uint8Array | string | null, nowMs: number, headers: HeaderBlock = noHeaders): boolean {
+  append (
+    key: Uint8Array | null,
+    value: Uint8Array | string | null,
+    nowMs: number,
+    headers: HeaderBlock = noHeaders
+  ): boolean {
     const valueBytes = typeof value === 'string' ? Buffer.byteLength(value) : value?.length ?? -1
     const needed = recordOverheadMax + (key?.length ?? 0) + Math.max(valueBytes, 0) + headers.length
     const base = this.#baseTimestamp ??= nowMs
-    if (this.#count > 0 && (this.#at + needed > this.#target || Math.abs(nowMs - base) > timestampDeltaMax)) return false
+    if (this.#count > 0 && (this.#at + needed > this.#target || Math.abs(nowMs - base) > timestampDeltaMax)) {
+      return false
+    }
     if (this.#at + needed > this.#bytes.length) this.#grow(this.#at + needed)
     if (this.#count === 0 || nowMs > this.#maxTimestamp) this.#maxTimestamp = nowMs
     const timestampDelta = nowMs - base
-    this.#varint(1 + varintLength(timestampDelta) + varintLength(this.#count) + fieldBytes(key?.length ?? -1) + fieldBytes(valueBytes) + varintLength(headers.count) + headers.length)
+    this.#varint(
+      1 + varintLength(timestampDelta) + varintLength(this.#count) + fieldBytes(key?.length ?? -1) +
+        fieldBytes(valueBytes) + varintLength(headers.count) + headers.length
+    )
     this.#bytes[this.#at++] = 0
     this.#varint(timestampDelta)
     this.#varint(this.#count)
@@ -79,9 +89,15 @@ export class BatchBuilder {
   /** Returns its records in two batches, of which the first one gets `count`. */
   split (count: number): [BatchBuilder, BatchBuilder] {
     const base = this.#baseTimestamp!
-    const parts: [BatchBuilder, BatchBuilder] = [new BatchBuilder(this.#target, base), new BatchBuilder(this.#target, base)]
+    const parts: [BatchBuilder, BatchBuilder] = [
+      new BatchBuilder(this.#target, base),
+      new BatchBuilder(this.#target, base)
+    ]
     const block = new HeaderBlock()
-    for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(this.#bytes.subarray(batchHeaderBytes, this.#at), this.#count)) {
+    for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(
+      this.#bytes.subarray(batchHeaderBytes, this.#at),
+      this.#count
+    )) {
       block.clear()
       for (const { key, value } of headers) block.add(key, value)
       parts[offsetDelta < count ? 0 : 1].append(key, value, base + timestampDelta, block)
@@ -131,7 +147,9 @@ export class BatchBuilder {
     this.#at += bytes.length
   }
 
-  #varint (value: number): void { this.#at = writeVarint(value, this.#bytes, this.#at) }
+  #varint (value: number): void {
+    this.#at = writeVarint(value, this.#bytes, this.#at)
+  }
 }
 
 function pack (codec: Codec, bytes: Uint8Array): Uint8Array {
@@ -146,5 +164,7 @@ function pack (codec: Codec, bytes: Uint8Array): Uint8Array {
 const fieldBytes = (length: number): number => varintLength(length) + Math.max(length, 0)
 
 /** Small batches do not become smaller. */
-export const codecFor = ({ bytes }: BatchBuilder, { compression, compressionThreshold }: Pick<BatchSettings, 'compression' | 'compressionThreshold'>): Codec =>
-  bytes < compressionThreshold ? Codec.none : Codec[compression]
+export const codecFor = (
+  { bytes }: BatchBuilder,
+  { compression, compressionThreshold }: Pick<BatchSettings, 'compression' | 'compressionThreshold'>
+): Codec => bytes < compressionThreshold ? Codec.none : Codec[compression]

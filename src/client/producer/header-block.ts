@@ -40,7 +40,7 @@ export class HeaderBlock {
       const all = repeatedHeaders?.[name]
       // A header that the program has replaced since it consumed the message is sent as it is now.
       const value = Array.isArray(all) && all.at(-1) === given ? all : given
-      if (Array.isArray(value)) for (const each of value) this.add(name, each)
+      if (Array.isArray(value)) { for (const each of value) this.add(name, each) }
       else this.add(name, value as Bytes | null)
     }
     return this

@@ -14,7 +14,9 @@ export class LazyParts<Parts> {
     if (this.loaded !== undefined) return use(this.loaded)
     this.#loading ??= this.#load().then(parts => {
       // Later calls wait for nothing, and must not overtake those that still do.
-      setImmediate(() => { this.loaded = parts })
+      setImmediate(() => {
+        this.loaded = parts
+      })
       return parts
     })
     return this.#loading.then(use)

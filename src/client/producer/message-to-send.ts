@@ -1,8 +1,16 @@
 /** A message that a program gives to a producer, and what became of it. */
 import { suggestion } from '../../base/text/nearest.ts'
 import {
-  allowedDuration, allowedMoment, type Bytes, type Duration, durationMs, type HeaderValue, messageProblem, momentMs,
-  type ProduceMessage, type RawMessage
+  allowedDuration,
+  allowedMoment,
+  type Bytes,
+  type Duration,
+  durationMs,
+  type HeaderValue,
+  messageProblem,
+  momentMs,
+  type ProduceMessage,
+  type RawMessage
 } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Partitioner } from './producer-options.ts'
@@ -10,7 +18,8 @@ import { isNewWarning, warnOnce } from '../warnings.ts'
 
 /** A message to send. One that was consumed can be passed on as it is, with another topic: then it gets a partition and a time of its own. */
 export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends HeaderValue = Bytes | null>
-  extends ProduceMessage<Key, Value, Header> {
+  extends ProduceMessage<Key, Value, Header>
+{
   /** Consumers get the message after this time, counted from its arrival at the broker. */
   readonly delay?: Duration | undefined
 }
@@ -37,7 +46,10 @@ export class SendBatchError extends RingMQError {
   constructor (results: ReadonlyArray<SentMessage | Error>) {
     const failures = results.filter(result => result instanceof Error) as RingMQError[]
     const worst = failures.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? failures[0]!
-    super(worst.code, `${failures.length} of ${results.length} messages may not be stored: ${worst.message}`, { canRetry: failures.every(({ canRetry }) => canRetry), cause: worst })
+    super(worst.code, `${failures.length} of ${results.length} messages may not be stored: ${worst.message}`, {
+      canRetry: failures.every(({ canRetry }) => canRetry),
+      cause: worst
+    })
     this.results = results
   }
 }
@@ -51,7 +63,9 @@ export const sendFields: readonly string[] = [...produceFields, 'delay']
  * @param fields  those that the call knows
  */
 export function messageToSendProblem (
-  message: RawSend, partitioner: Partitioner, fields = sendFields
+  message: RawSend,
+  partitioner: Partitioner,
+  fields = sendFields
 ): RingMQError | undefined {
   const problem = messageProblem(message)
   if (problem !== undefined) return problem
@@ -62,13 +76,21 @@ export function messageToSendProblem (
   if (isPassedOn(message, partitioner)) return undefined
   for (const name in message) {
     // Comparing with the usual names first keeps the loop cheap enough for each message.
-    if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) warnOfField(message, name, fields)
+    if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) {
+      warnOfField(message, name, fields)
+    }
   }
   const { partition, timestamp } = message
   if (partition === undefined ? partitioner === 'manual' : !Number.isInteger(partition) || partition < 0) {
-    return invalidArgument('partition', partition, `the number of a partition${partitioner === 'manual' ? ", as the producer's partitioner is manual" : ''}`)
+    return invalidArgument(
+      'partition',
+      partition,
+      `the number of a partition${partitioner === 'manual' ? ", as the producer's partitioner is manual" : ''}`
+    )
   }
-  return timestamp === undefined || momentMs(timestamp) !== undefined ? undefined : invalidArgument('timestamp', timestamp, allowedMoment)
+  return timestamp === undefined || momentMs(timestamp) !== undefined
+    ? undefined
+    : invalidArgument('timestamp', timestamp, allowedMoment)
 }
 
 function warnOfField (message: object, name: string, fields: readonly string[]): void {
@@ -78,7 +100,8 @@ function warnOfField (message: object, name: string, fields: readonly string[]):
 }
 
 /** Whether it was consumed: then its partition and its time are those of where it was read, and do not count. */
-export const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean => 'offset' in message && partitioner !== 'manual'
+export const isPassedOn = (message: RawMessage, partitioner: Partitioner): boolean =>
+  'offset' in message && partitioner !== 'manual'
 
 /** The partition that the program has chosen; undefined: the producer chooses. */
 export function namedPartition (message: RawMessage, partitioner: Partitioner): number | undefined {

@@ -6,7 +6,12 @@ import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchLane, Load } from './accumulator.ts'
 import {
-  type RawSend, namedPartition, namedTimestamp, noSuchPartition, SendBatchError, type SentMessage
+  type RawSend,
+  namedPartition,
+  namedTimestamp,
+  noSuchPartition,
+  SendBatchError,
+  type SentMessage
 } from './message-to-send.ts'
 import type { BatchAnswer } from './open-batch.ts'
 import { PartitionChoice } from './partitioner.ts'
@@ -54,7 +59,12 @@ export class MessageWriter {
    */
   send (message: RawSend, isPart = this.#options.isPart): Promise<SentMessage> {
     if (!tracesSends()) return this.sendUntraced(message, isPart)
-    return traceSend(this.#router.cluster, [message], false, async ([message]) => await this.sendUntraced(message!, isPart))
+    return traceSend(
+      this.#router.cluster,
+      [message],
+      false,
+      async ([message]) => await this.sendUntraced(message!, isPart)
+    )
   }
 
   /** As {@link send}, for a caller that has its own span. */
@@ -78,7 +88,12 @@ export class MessageWriter {
   /** As {@link send}. @throws SendBatchError  if some are sent, and some may not be stored */
   async sendBatch (messages: readonly RawSend[], isPart = this.#options.isPart): Promise<SentMessage[]> {
     if (!tracesSends()) return await this.#sendBatch(messages, isPart)
-    return await traceSend(this.#router.cluster, messages, true, async messages => await this.#sendBatch(messages, isPart))
+    return await traceSend(
+      this.#router.cluster,
+      messages,
+      true,
+      async messages => await this.#sendBatch(messages, isPart)
+    )
   }
 
   async #sendBatch (messages: readonly RawSend[], isPart: boolean): Promise<SentMessage[]> {
@@ -102,7 +117,9 @@ export class MessageWriter {
   async #sendMixed (messages: readonly RawSend[]): Promise<Array<SentMessage | Error>> {
     const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
     const placed = placing instanceof Promise ? await placing : placing
-    const sending = messages.map(message => message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError))
+    const sending = messages.map(message =>
+      message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError)
+    )
     const plain = (await locate(placed)).results.values()
     return (await Promise.all(sending)).map(delayed => delayed ?? plain.next().value!)
   }
@@ -114,7 +131,9 @@ export class MessageWriter {
 
   /** As `#place` for one message, without its lists. Undefined: the message has to wait for its topic. */
   #placeAtOnce (message: RawSend): Placed | undefined {
-    const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic) ? undefined : this.#router.get(message.topic)
+    const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic)
+      ? undefined
+      : this.#router.get(message.topic)
     if (topic === undefined || this.#isBeyond(message, topic)) return undefined
     this.#check(message, topic)
     return this.#append(message, topic, systemClock.wallMs())
@@ -157,7 +176,9 @@ export class MessageWriter {
     const known = this.#topicsOf(messages)
     if (known !== undefined) return known
     const names = new Set(messages.map(({ topic }) => topic))
-    const topics = new Map(await Promise.all(Array.from(names, async name => [name, await this.#router.find(name, true)] as const)))
+    const topics = new Map(
+      await Promise.all(Array.from(names, async name => [name, await this.#router.find(name, true)] as const))
+    )
     const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
     if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)
     return messages.map(({ topic }) => topics.get(topic)!)
@@ -165,7 +186,8 @@ export class MessageWriter {
 
   /** The message names a partition that the topic does not have. */
   #isBeyond (message: RawSend, { partitions }: KnownTopic): boolean {
-    return message.partition !== undefined && (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
+    return message.partition !== undefined &&
+      (namedPartition(message, this.#options.settings.partitioner) ?? 0) >= partitions.length
   }
 
   /** All or, if one of them is wrong, none. */
@@ -180,7 +202,12 @@ export class MessageWriter {
     // Text has up to three bytes for each of its characters. Compression may make room for more.
     if (sizeOf(message) * 3 <= bytesMax || this.#options.settings.compression !== 'none') return
     const bytes = Buffer.byteLength(message.key ?? '') + Buffer.byteLength(message.value ?? '')
-    if (bytes > bytesMax) throw new RingMQError('MESSAGE_TOO_LARGE', `a message has ${bytes} bytes, and topic ${name} takes at most ${bytesMax} (max.message.bytes)`)
+    if (bytes > bytesMax) {
+      throw new RingMQError(
+        'MESSAGE_TOO_LARGE',
+        `a message has ${bytes} bytes, and topic ${name} takes at most ${bytesMax} (max.message.bytes)`
+      )
+    }
   }
 
   #append (message: RawSend, topic: KnownTopic, nowMs: number): Placed {
@@ -205,7 +232,9 @@ const placedBytes = 100
 export const sizeOf = ({ key, value }: RawSend): number => (key?.length ?? 0) + (value?.length ?? 0)
 
 /** Waits for the answers to several batches. */
-async function locate (placed: readonly Placed[]): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {
+async function locate (
+  placed: readonly Placed[]
+): Promise<{ results: Array<SentMessage | Error>, hasFailed: boolean }> {
   const results: Array<SentMessage | Error> = []
   let hasFailed = false
   let last: Placed['load'] | undefined
@@ -213,7 +242,11 @@ async function locate (placed: readonly Placed[]): Promise<{ results: Array<Sent
   for (const { load, sent } of placed) {
     if (load !== last) answer = await load.answered.catch(asError)
     last = load
-    const offset = typeof answer === 'number' ? offsetFrom(answer, sent.offset) : answer instanceof Error ? answer : await offsetIn(answer, sent.offset).catch(asError)
+    const offset = typeof answer === 'number'
+      ? offsetFrom(answer, sent.offset)
+      : answer instanceof Error
+      ? answer
+      : await offsetIn(answer, sent.offset).catch(asError)
     if (typeof offset === 'number') sent.offset = offset
     else hasFailed = true
     results.push(typeof offset === 'number' ? sent : offset)
@@ -223,7 +256,9 @@ async function locate (placed: readonly Placed[]): Promise<{ results: Array<Sent
 
 /** @throws SendBatchError  if one of several has failed; the error itself for a single message */
 export function allSent (results: ReadonlyArray<SentMessage | Error>): SentMessage[] {
-  if (results.some(result => result instanceof Error)) throw results.length === 1 ? results[0] : new SendBatchError(results)
+  if (results.some(result => result instanceof Error)) {
+    throw results.length === 1 ? results[0] : new SendBatchError(results)
+  }
   return results as SentMessage[]
 }
 

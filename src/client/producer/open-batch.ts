@@ -37,9 +37,17 @@ export interface OpenBatch extends Load<BatchBuilder, BatchAnswer> {
 }
 
 /** The partition does not know what this producer sent before. */
-const forgotten: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID', 'INVALID_PRODUCER_EPOCH'])
+const forgotten: ReadonlySet<string> = new Set([
+  'OUT_OF_ORDER_SEQUENCE_NUMBER',
+  'UNKNOWN_PRODUCER_ID',
+  'INVALID_PRODUCER_EPOCH'
+])
 /** Refusals that may end, and that come before anything is written. */
-const unstored: ReadonlySet<string> = new Set(['NOT_ENOUGH_REPLICAS', 'LEADER_NOT_AVAILABLE', 'UNKNOWN_TOPIC_OR_PARTITION'])
+const unstored: ReadonlySet<string> = new Set([
+  'NOT_ENOUGH_REPLICAS',
+  'LEADER_NOT_AVAILABLE',
+  'UNKNOWN_TOPIC_OR_PARTITION'
+])
 
 export function openBatch (batch: BatchBuilder): OpenBatch {
   const { promise: answered, resolve, reject } = Promise.withResolvers<BatchAnswer>()

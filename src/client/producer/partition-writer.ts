@@ -29,7 +29,15 @@ import { beforeDeadline, brokerTimeoutMs, fillingShare, retryDelayMs } from '../
 import { tellOfRetry } from '../tracing/diagnostics.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { BatchLane, Load } from './accumulator.ts'
-import { type BatchAnswer, canRepeat, isForgotten, mayBeStored, openBatch, type OpenBatch, settled } from './open-batch.ts'
+import {
+  type BatchAnswer,
+  canRepeat,
+  isForgotten,
+  mayBeStored,
+  openBatch,
+  type OpenBatch,
+  settled
+} from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -60,7 +68,12 @@ const underWayMax = 5
 const usableShare = 0.95
 const epochMax = 32_767
 /** With acks=0 there is no answer. Otherwise one without the partition says nothing about the batch. */
-const noAnswer = (acks: number): ProduceResult => ({ errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null, baseOffset: -1, recordErrors: [] })
+const noAnswer = (acks: number): ProduceResult => ({
+  errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR,
+  errorMessage: null,
+  baseOffset: -1,
+  recordErrors: []
+})
 
 export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   readonly #router: TopicRouter
@@ -261,7 +274,8 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     const timeoutMs = brokerTimeoutMs(this.#router.cluster.answerMs)
     const { onDuplicates } = this.#options
     const options = { topic, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
-    const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } = await produceBatch(connection, options, batch.records) ?? noAnswer(acks)
+    const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } =
+      await produceBatch(connection, options, batch.records) ?? noAnswer(acks)
     // It came again, and so late that the partition does not know any more where it is.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
     batch.badRecord = errorCode === ErrorCode.MESSAGE_TOO_LARGE ? builder.count >> 1 : recordErrors[0]?.batchIndex
@@ -325,6 +339,10 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
 
   #unknown (cause: unknown): RingMQError {
     const { topic, partition } = this.#options
-    return new RingMQError('OUTCOME_UNKNOWN', `partition ${partition} of topic ${topic} did not confirm the message: it may be stored or not`, { cause })
+    return new RingMQError(
+      'OUTCOME_UNKNOWN',
+      `partition ${partition} of topic ${topic} did not confirm the message: it may be stored or not`,
+      { cause }
+    )
   }
 }

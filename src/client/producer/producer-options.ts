@@ -1,7 +1,13 @@
 /** What programs can say about a producer, and what it comes to. */
 import type { Codec } from '../../record/compression.ts'
 import {
-  allowedDuration, type Bytes, type Duration, durationMs, optionsProblem, type Size, sizeBytes
+  allowedDuration,
+  type Bytes,
+  type Duration,
+  durationMs,
+  optionsProblem,
+  type Size,
+  sizeBytes
 } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { SerializerOptions } from './serializers.ts'
@@ -29,7 +35,9 @@ export interface TransactionIdOptions {
 }
 
 /** Options of `client.producer()`. */
-export interface ProducerOptions<Key = Bytes, Value = Bytes> extends TransactionIdOptions, SerializerOptions<Key, Value> {
+export interface ProducerOptions<Key = Bytes, Value = Bytes>
+  extends TransactionIdOptions, SerializerOptions<Key, Value>
+{
   /**
    * Who must have a message before its `send` resolves: `all` replicas that are in sync, which is the default and the only one that stores
    * each message once; the partition's `leader`; or `none`, which tells nobody of a loss. Transactions always wait for all.
@@ -66,12 +74,20 @@ export interface ProducerSettings extends BatchSettings {
 }
 
 const optionNames = [
-  'transactionalId', 'timeout', 'acks', 'partitioner', 'linger', 'batchBytes', 'compression', 'compressionThreshold',
+  'transactionalId',
+  'timeout',
+  'acks',
+  'partitioner',
+  'linger',
+  'batchBytes',
+  'compression',
+  'compressionThreshold',
   'serializers'
 ] as const satisfies ReadonlyArray<keyof ProducerOptions>
 const idBytesMax = 1024
 const usualTransactionMs = 60_000
-const allowedTimeout = "milliseconds, or a text such as '500ms', '90s' or '15m'; from 1 ms to the brokers' limit, which is 15 minutes by default"
+const allowedTimeout =
+  "milliseconds, or a text such as '500ms', '90s' or '15m'; from 1 ms to the brokers' limit, which is 15 minutes by default"
 const timerMsMax = 2 ** 31 - 1
 const lingerMsMax = 60_000
 /** Larger batches are not faster. */
@@ -81,12 +97,16 @@ const usualThreshold = 1024
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function producerSettings (options: ProducerOptions<never, never> = {}): ProducerSettings {
-  if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
+  if (typeof options !== 'object' || options === null) {
+    throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
+  }
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   const { transactionalId, linger = 0 } = options
   const lingerMs = durationMs(linger)
-  if (lingerMs === undefined || lingerMs > lingerMsMax) throw invalidArgument('linger', linger, `${allowedDuration}; at most ${lingerMsMax / 1000} s`)
+  if (lingerMs === undefined || lingerMs > lingerMsMax) {
+    throw invalidArgument('linger', linger, `${allowedDuration}; at most ${lingerMsMax / 1000} s`)
+  }
   return {
     transactionalId,
     transactionMs: transactionMsOf(options),
@@ -101,15 +121,25 @@ export function producerSettings (options: ProducerOptions<never, never> = {}): 
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function transactionMsOf ({ transactionalId, timeout = usualTransactionMs }: TransactionIdOptions): number {
-  if (transactionalId !== undefined && (typeof transactionalId !== 'string' || transactionalId === '' || Buffer.byteLength(transactionalId) > idBytesMax)) {
-    throw invalidArgument('transactionalId', transactionalId, `a text of 1 to ${idBytesMax} bytes that is the same after a restart, and no other running producer's`)
+  if (
+    transactionalId !== undefined &&
+    (typeof transactionalId !== 'string' || transactionalId === '' || Buffer.byteLength(transactionalId) > idBytesMax)
+  ) {
+    throw invalidArgument(
+      'transactionalId',
+      transactionalId,
+      `a text of 1 to ${idBytesMax} bytes that is the same after a restart, and no other running producer's`
+    )
   }
   const ms = durationMs(timeout)
   if (ms === undefined || ms < 1 || ms > timerMsMax) throw invalidArgument('timeout', timeout, allowedTimeout)
   return ms
 }
 
-function chosen<Name extends keyof typeof choices> (name: Name, value: typeof choices[Name][number] = choices[name][0]): typeof choices[Name][number] {
+function chosen<Name extends keyof typeof choices> (
+  name: Name,
+  value: typeof choices[Name][number] = choices[name][0]
+): typeof choices[Name][number] {
   const allowed: readonly string[] = choices[name]
   if (!allowed.includes(value)) throw invalidArgument(name, value, allowed.join(', '))
   return value

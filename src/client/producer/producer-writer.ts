@@ -35,7 +35,11 @@ export class ProducerWriter {
     this.#delayed = new DelayedSends(router, admission, settings.partitioner)
     const sendDelayed = this.#delayed.send.bind(this.#delayed)
     this.messages = new MessageWriter(router, admission, { settings, laneOf, isPart, sendDelayed })
-    if (settings.lingerMs > 0) closing.addEventListener('abort', () => { this.flush() }, { once: true })
+    if (settings.lingerMs > 0) {
+      closing.addEventListener('abort', () => {
+        this.flush()
+      }, { once: true })
+    }
   }
 
   /** Sends what has gathered, and resolves when all is answered that was written until now. */

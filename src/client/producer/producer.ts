@@ -3,7 +3,11 @@ import { type Bytes, type CallOptions, type HeaderValue, optionsProblem } from '
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from './lazy-parts.ts'
 import {
-  type MessageToSend, messageToSendProblem, type RawSend, type SentMessage, warnOfSendOptions
+  type MessageToSend,
+  messageToSendProblem,
+  type RawSend,
+  type SentMessage,
+  warnOfSendOptions
 } from './message-to-send.ts'
 import type { Handlers } from '../open-client.ts'
 import type { OpenTransaction } from '../transactions/open-transaction.ts'
@@ -38,13 +42,13 @@ export interface Transaction<Key = Bytes, Value = Bytes> {
    *
    * @example tx.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
-  send (message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage>
+  send(message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage>
   /**
    * Commits offsets of a consumer group with the transaction, so that what was read counts as read exactly if its results are sent.
    *
    * @example await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset: message.offset + 1 }])
    */
-  sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void>
+  sendOffsets(group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void>
 }
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
@@ -111,7 +115,9 @@ export class Producer<Key = Bytes, Value = Bytes> {
    */
   async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value, HeaderValue>>): Promise<SentMessage[]> {
     warnOfSendOptions(arguments[1])
-    if (!Array.isArray(messages)) throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
+    if (!Array.isArray(messages)) {
+      throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
+    }
     const serializers = this.#serializers
     const checked = serializers === undefined
       ? messages as readonly RawSend[]
@@ -145,9 +151,12 @@ export class Producer<Key = Bytes, Value = Bytes> {
    * })
    */
   async transaction<T> (
-    work: (transaction: Transaction<Key, Value>) => T | Promise<T>, options: CallOptions = {}
+    work: (transaction: Transaction<Key, Value>) => T | Promise<T>,
+    options: CallOptions = {}
   ): Promise<T> {
-    if (typeof work !== 'function') throw invalidArgument('work', work, 'a function that sends the messages of the transaction')
+    if (typeof work !== 'function') {
+      throw invalidArgument('work', work, 'a function that sends the messages of the transaction')
+    }
     const problem = optionsProblem(options, callOptionNames)
     if (problem !== undefined) throw problem
     const typed = (open: OpenTransaction): Transaction<Key, Value> => ({
@@ -159,7 +168,8 @@ export class Producer<Key = Bytes, Value = Bytes> {
       sendOffsets: (group, offsets) => open.sendOffsets(group, offsets)
     })
     return await this.#parts.use(({ transactions, handlers }) =>
-      handlers.track(() => transactions.run(open => work(typed(open)), options.signal)))
+      handlers.track(() => transactions.run(open => work(typed(open)), options.signal))
+    )
   }
 
   #checked (given: MessageToSend<Key, Value, HeaderValue>): RawSend {

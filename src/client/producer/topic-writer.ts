@@ -72,7 +72,9 @@ export class TopicWriter {
   static async open (cluster: Cluster, options: TopicWriterOptions): Promise<TopicWriter> {
     const topic = await cluster.topic(options.topic, true)
     if (options.partition !== undefined && options.partition >= topic.partitions.length) {
-      throw new RangeError(`topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${options.partition}`)
+      throw new RangeError(
+        `topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${options.partition}`
+      )
     }
     const known = { ...topic, bytesMax: await cluster.messageBytesMax(topic.name) }
     const router = new TopicRouter(cluster)
@@ -123,7 +125,9 @@ export class TopicWriter {
   offer (key: Uint8Array | null, value: Uint8Array, nowMs: number): boolean {
     if (this.#failure !== undefined) throw this.#failure
     const bytes = (key?.length ?? 0) + value.length
-    if (bytes > this.bytesMax && this.#options.compression === 'none') throw new MessageTooLargeError(this.#offered + 1, bytes)
+    if (bytes > this.bytesMax && this.#options.compression === 'none') {
+      throw new MessageTooLargeError(this.#offered + 1, bytes)
+    }
     const lane = this.#lane(this.#partitionOf(key))
     const { writer } = lane
     if (writer.open?.batch.append(key, value, nowMs) !== true) {
@@ -145,7 +149,9 @@ export class TopicWriter {
 
   /** Resolves when some batch has been answered. */
   room (): Promise<void> {
-    return this.#open === 0 ? Promise.resolve() : new Promise(resolve => { this.#wake = resolve })
+    return this.#open === 0 ? Promise.resolve() : new Promise(resolve => {
+      this.#wake = resolve
+    })
   }
 
   /** Sends what there is of each partition, as soon as the batch before is answered. */
@@ -182,8 +188,20 @@ export class TopicWriter {
     let lane = this.#lanes.get(partition)
     if (lane === undefined) {
       const { topic, acks, compression } = this.#options
-      const onDuplicates = (count: number): void => { this.#duplicates += count }
-      const writer = new PartitionWriter(this.#router, { topic, partition, acks, compression, compressionThreshold: 0, batchBytes, lingerMs: Infinity, stopsAtFailure: true, onDuplicates })
+      const onDuplicates = (count: number): void => {
+        this.#duplicates += count
+      }
+      const writer = new PartitionWriter(this.#router, {
+        topic,
+        partition,
+        acks,
+        compression,
+        compressionThreshold: 0,
+        batchBytes,
+        lingerMs: Infinity,
+        stopsAtFailure: true,
+        onDuplicates
+      })
       lane = { partition, writer, portion: undefined }
       this.#lanes.set(partition, lane)
     }
@@ -201,7 +219,9 @@ export class TopicWriter {
     const portion = lane.portion = { count: 0, lastOrdinal: 0, lastBytes: 0, isPushed: false }
     load.answered.then(baseOffset => {
       this.#acknowledged += portion.count
-      if (typeof baseOffset === 'number' && baseOffset >= 0) this.#lastOffsets.set(lane.partition, baseOffset + portion.count - 1)
+      if (typeof baseOffset === 'number' && baseOffset >= 0) {
+        this.#lastOffsets.set(lane.partition, baseOffset + portion.count - 1)
+      }
     }, error => this.#fail(portion, error)).finally(() => {
       if (!portion.isPushed) return
       this.#open--

@@ -1,9 +1,25 @@
 /** Takes messages out of the batches that brokers answer fetches with. */
 import { CompressionError, decompress } from '../../record/compression.ts'
-import { baseOffsetOf, baseTimestampOf, batchBytesOf, batchHeaderBytes, codecOf, isControl, isLogAppendTime, maxTimestampOf, nextOffsetOf, recordCountOf } from '../../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  baseTimestampOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  codecOf,
+  isControl,
+  isLogAppendTime,
+  maxTimestampOf,
+  nextOffsetOf,
+  recordCountOf
+} from '../../record/record-batch.ts'
 import { readRecords, RecordError, type RecordHeader } from '../../record/records.ts'
 
-export interface FetchedBatches { readonly partition: number, readonly offset: number, readonly end: number, readonly bytes: Uint8Array }
+export interface FetchedBatches {
+  readonly partition: number
+  readonly offset: number
+  readonly end: number
+  readonly bytes: Uint8Array
+}
 
 export interface ReceivedMessage {
   readonly offset: number
@@ -18,7 +34,7 @@ export interface ReceivedMessage {
 const unpackedBytesMax = 2 ** 30
 
 /** Yields where each whole batch begins; one cut short at the end is left for the next fetch. */
-function * batchesIn (bytes: Uint8Array): Generator<number> {
+function* batchesIn (bytes: Uint8Array): Generator<number> {
   for (let at = 0; bytes.length - at >= batchHeaderBytes;) {
     const size = batchBytesOf(bytes, at)
     if (size < batchHeaderBytes || size > bytes.length - at) return
@@ -47,16 +63,25 @@ export interface DamagedBatch {
  * @param onDamage  told of each batch that is damaged inside, which is passed over; without it such a batch ends the reading
  * @throws RecordError or CompressionError for a damaged batch, without `onDamage`
  */
-export function * messagesIn ({ bytes, offset: start, end }: FetchedBatches, onDamage?: (batch: DamagedBatch) => void): Generator<ReceivedMessage> {
+export function* messagesIn (
+  { bytes, offset: start, end }: FetchedBatches,
+  onDamage?: (batch: DamagedBatch) => void
+): Generator<ReceivedMessage> {
   for (const at of batchesIn(bytes)) {
     if (isControl(bytes, at)) continue
     const base = baseOffsetOf(bytes, at)
     if (base >= end) return
     try {
-      const payload = decompress(codecOf(bytes, at), bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)), unpackedBytesMax)
+      const payload = decompress(
+        codecOf(bytes, at),
+        bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)),
+        unpackedBytesMax
+      )
       const appendTime = isLogAppendTime(bytes, at) ? maxTimestampOf(bytes, at) : undefined
       const baseTimestamp = baseTimestampOf(bytes, at)
-      for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(payload, recordCountOf(bytes, at))) {
+      for (
+        const { offsetDelta, timestampDelta, key, value, headers } of readRecords(payload, recordCountOf(bytes, at))
+      ) {
         const offset = base + offsetDelta
         if (offset < start) continue
         if (offset >= end) return

@@ -2,4 +2,7 @@
 export type Isolation = 'read-committed' | 'read-uncommitted'
 
 /** Of requests. */
-export const isolationLevels = { 'read-uncommitted': 0, 'read-committed': 1 } as const satisfies Record<Isolation, number>
+export const isolationLevels = { 'read-uncommitted': 0, 'read-committed': 1 } as const satisfies Record<
+  Isolation,
+  number
+>

@@ -1,10 +1,10 @@
 /** Where an iterator gets its values. */
 export interface Steps<T> {
   /** The next value, if it is at hand. */
-  ready (): T | undefined
+  ready(): T | undefined
   /** Waits for the next value; undefined: nothing comes any more. */
-  next (): Promise<T | undefined>
-  leave (): Promise<void>
+  next(): Promise<T | undefined>
+  leave(): Promise<void>
 }
 
 /**
@@ -13,7 +13,10 @@ export interface Steps<T> {
  *
  * @param convert  what it throws leaves the iterator, as a throw in the body of a loop does
  */
-export function iterate<T, R> ({ ready, next, leave }: Steps<T>, convert: (value: T) => R): AsyncIterableIterator<R, undefined> {
+export function iterate<T, R> (
+  { ready, next, leave }: Steps<T>,
+  convert: (value: T) => R
+): AsyncIterableIterator<R, undefined> {
   const end = { done: true, value: undefined } as const
   return {
     next: async () => {
@@ -30,6 +33,8 @@ export function iterate<T, R> ({ ready, next, leave }: Steps<T>, convert: (value
       await leave()
       return end
     },
-    [Symbol.asyncIterator] () { return this }
+    [Symbol.asyncIterator] () {
+      return this
+    }
   }
 }

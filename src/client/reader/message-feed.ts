@@ -34,7 +34,12 @@ export class MessageFeed extends PartitionFetcher {
   readonly #finished: FinishedOffsets
 
   /** @param finished  are skipped */
-  constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions, finished = new FinishedOffsets()) {
+  constructor (
+    cluster: Cluster,
+    starts: readonly PartitionStart[],
+    options: FetcherOptions,
+    finished = new FinishedOffsets()
+  ) {
     const { onLoss } = options
     super(cluster, starts, {
       ...options,
@@ -71,7 +76,9 @@ export class MessageFeed extends PartitionFetcher {
     const messages: ConsumedMessage[] = []
     while (!until.aborted) {
       try {
-        for (let message = this.next(); message !== undefined; message = this.next()) if (messages.push(message) === messagesMax) break
+        for (let message = this.next(); message !== undefined; message = this.next()) {
+          if (messages.push(message) === messagesMax) break
+        }
       } catch (error) {
         if (messages.length === 0) throw error // else the next call does
       }
@@ -79,18 +86,30 @@ export class MessageFeed extends PartitionFetcher {
       await this.arrival(until)
     }
     if (until.aborted) return undefined
-    const next = Array.from(this.#touched, ({ topic, partition, position }) => ({ topic, partition, offset: position! }))
+    const next = Array.from(this.#touched, ({ topic, partition, position }) => ({
+      topic,
+      partition,
+      offset: position!
+    }))
     this.#touched.clear()
     return { messages, next }
   }
 }
 
-export function messageOf ({ topic, partition }: AssignedPartition, { offset, timestamp, key, value, headers: list }: ReceivedMessage): ConsumedMessage {
+export function messageOf (
+  { topic, partition }: AssignedPartition,
+  { offset, timestamp, key, value, headers: list }: ReceivedMessage
+): ConsumedMessage {
   const headers = list.length === 0 ? {} : Object.fromEntries(list.map(({ key, value }) => [key, asBuffer(value)]))
   const message = { topic, partition, offset, timestamp, key: asBuffer(key), value: asBuffer(value), headers }
   if (list.length < 2 || Object.keys(headers).length === list.length) return message
   const repeated = [...Map.groupBy(list, ({ key }) => key)].filter(([, same]) => same.length > 1)
-  return { ...message, repeatedHeaders: Object.fromEntries(repeated.map(([name, same]) => [name, same.map(({ value }) => asBuffer(value))])) }
+  return {
+    ...message,
+    repeatedHeaders: Object.fromEntries(
+      repeated.map(([name, same]) => [name, same.map(({ value }) => asBuffer(value))])
+    )
+  }
 }
 
 /** The same bytes, as a class whose text people get by `toString`. */

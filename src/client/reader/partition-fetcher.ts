@@ -134,7 +134,18 @@ export class PartitionFetcher {
 
   #add (start: PartitionStart): void {
     const { topic, partition, from, end = Infinity } = start
-    const source = { topic, partition, end, position: from, next: from, isPaused: false, bytes: 0, leader: undefined, failingSinceMs: undefined, failures: 0 }
+    const source = {
+      topic,
+      partition,
+      end,
+      position: from,
+      next: from,
+      isPaused: false,
+      bytes: 0,
+      leader: undefined,
+      failingSinceMs: undefined,
+      failures: 0
+    }
     this.#sources.set(nameOf(start), source)
     this.#lost.add(source)
   }
@@ -171,7 +182,9 @@ export class PartitionFetcher {
   async arrival (until: AbortSignal): Promise<void> {
     if (this.#failure !== undefined || until.aborted) return
     let wake = (): void => {}
-    const arrived = new Promise<void>(resolve => { wake = resolve })
+    const arrived = new Promise<void>(resolve => {
+      wake = resolve
+    })
     this.#waiting.push(wake)
     until.addEventListener('abort', wake, { once: true })
     await arrived
@@ -199,7 +212,11 @@ export class PartitionFetcher {
     try {
       while (this.#lost.size > 0 && !this.#isClosed) {
         const names = [...new Set(Array.from(this.#lost, ({ topic }) => topic))]
-        const topics = await retrying(this.#cluster.timeoutMs, async () => await this.#topicsOf(names), error => error instanceof ConnectionError)
+        const topics = await retrying(
+          this.#cluster.timeoutMs,
+          async () => await this.#topicsOf(names),
+          error => error instanceof ConnectionError
+        )
           .catch(error => this.#outlast(error))
         if (topics === undefined) {
           await setTimeout(absencePauseMs)
@@ -221,7 +238,9 @@ export class PartitionFetcher {
 
   /** Before the leaders are looked for again. The partition that has failed least often decides. */
   #backOffMs (): number {
-    return retryDelayMs(this.#lost.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity))
+    return retryDelayMs(
+      this.#lost.values().reduce((least, { failures }) => Math.min(least, Math.max(failures, 1)), Infinity)
+    )
   }
 
   /** Reports a failure that has lasted for the timeout. @throws the error, if it ends the reading */
@@ -235,21 +254,27 @@ export class PartitionFetcher {
   }
 
   async #topicsOf (names: readonly string[]): Promise<TopicInfo[]> {
-    return this.#options.onLoss === undefined ? await this.#cluster.topics(names) : await this.#cluster.existingTopics(names)
+    return this.#options.onLoss === undefined
+      ? await this.#cluster.topics(names)
+      : await this.#cluster.existingTopics(names)
   }
 
   #noteAbsence (topic: string, isAbsent: boolean): void {
     if (!isAbsent) this.#absent.delete(topic)
     else if (!this.#absent.has(topic)) {
       this.#absent.add(topic)
-      this.#options.onLoss?.(new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${topic} any more`))
+      this.#options.onLoss?.(
+        new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${topic} any more`)
+      )
     }
   }
 
   #learn (topic: TopicInfo): void {
     const known = this.#topics.get(topic.name)
     const { topicIds } = this.#options
-    const isReplaced = topicIds === undefined ? known !== undefined && known.id !== topic.id : topicIds.get(topic.name) !== idOf(topic)
+    const isReplaced = topicIds === undefined
+      ? known !== undefined && known.id !== topic.id
+      : topicIds.get(topic.name) !== idOf(topic)
     if (isReplaced) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic.name} was deleted and made anew`)
     this.#topics.set(topic.name, topic)
   }
@@ -260,9 +285,21 @@ export class PartitionFetcher {
     if (node === undefined) {
       // A group divides anew what a topic has that was made again.
       if (this.#options.onLoss !== undefined) return
-      throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${source.topic} has no partition ${source.partition}`, false)
+      throw new BrokerError(
+        ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        `topic ${source.topic} has no partition ${source.partition}`,
+        false
+      )
     }
-    if (node < 0) return this.#lose(source, new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, `partition ${source.partition} of ${source.topic} has no leader`))
+    if (node < 0) {
+      return this.#lose(
+        source,
+        new BrokerError(
+          ErrorCode.LEADER_NOT_AVAILABLE,
+          `partition ${source.partition} of ${source.topic} has no leader`
+        )
+      )
+    }
     let leader = this.#leaders.get(node)
     if (leader === undefined) this.#leaders.set(node, leader = { node, sources: new Set(), isAsked: false })
     this.#lost.delete(source)
@@ -285,7 +322,9 @@ export class PartitionFetcher {
     if (leader.isAsked) return
     leader.isAsked = true
     try {
-      for (let wanted = this.#wantedOf(leader); wanted.length > 0; wanted = this.#wantedOf(leader)) await this.#fetch(leader, wanted)
+      for (let wanted = this.#wantedOf(leader); wanted.length > 0; wanted = this.#wantedOf(leader)) {
+        await this.#fetch(leader, wanted)
+      }
     } catch (error) {
       this.fail(error)
     } finally {
@@ -303,10 +342,23 @@ export class PartitionFetcher {
     try {
       await this.#locate(wanted)
       const positions = wanted.map(source => ({ source, partition: source.partition, offset: source.next! }))
-      const partitionMaxBytes = Math.min(partBytesMax, Math.max(partBytesMin, Math.floor(sharedBytes / this.#sources.size)))
+      const partitionMaxBytes = Math.min(
+        partBytesMax,
+        Math.max(partBytesMin, Math.floor(sharedBytes / this.#sources.size))
+      )
       const waitMs = wanted.length < leader.sources.size ? pausedWaitMs : maxWaitMs
-      const limits = { maxWaitMs: Math.min(waitMs, this.#cluster.timeoutMs / 2), maxBytes: answerBytesMax, partitionMaxBytes, isolation: this.#options.isolation }
-      const { errorCode, partitions } = await fetchTopics(await this.#cluster.to(leader.node), Map.groupBy(positions, ({ source }) => source.topic), limits, this.#options.topicIds)
+      const limits = {
+        maxWaitMs: Math.min(waitMs, this.#cluster.timeoutMs / 2),
+        maxBytes: answerBytesMax,
+        partitionMaxBytes,
+        isolation: this.#options.isolation
+      }
+      const { errorCode, partitions } = await fetchTopics(
+        await this.#cluster.to(leader.node),
+        Map.groupBy(positions, ({ source }) => source.topic),
+        limits,
+        this.#options.topicIds
+      )
       check(errorCode)
       for (const answer of partitions) {
         const source = this.#sources.get(nameOf(answer))
@@ -337,13 +389,26 @@ export class PartitionFetcher {
     source.bytes += bytes.length
     source.leader?.sources.delete(source)
     source.leader?.sources.add(source)
-    this.#chunks.push({ source, offset, end, bytes, messages: messagesIn({ partition: source.partition, offset, end: source.end, bytes }, damage => this.#reportDamage(source, damage)) })
+    this.#chunks.push({
+      source,
+      offset,
+      end,
+      bytes,
+      messages: messagesIn(
+        { partition: source.partition, offset, end: source.end, bytes },
+        damage => this.#reportDamage(source, damage)
+      )
+    })
     this.#wake()
   }
 
   /** Whoever skips it would miss messages in silence: so nothing is read any more. */
   #reportDamage ({ topic, partition }: Source, { first, last, reason }: DamagedBatch): never {
-    const error = new BrokerError(ErrorCode.CORRUPT_MESSAGE, `partition ${partition} of ${topic} holds at offsets ${first} to ${last} what cannot be read: ${reason}`, false)
+    const error = new BrokerError(
+      ErrorCode.CORRUPT_MESSAGE,
+      `partition ${partition} of ${topic} holds at offsets ${first} to ${last} what cannot be read: ${reason}`,
+      false
+    )
     this.fail(error)
     throw error
   }
@@ -358,7 +423,11 @@ export class PartitionFetcher {
   async #locate (sources: readonly Source[]): Promise<void> {
     const unknown = sources.filter(({ next }) => next === undefined)
     for (const [topic, same] of Map.groupBy(unknown, ({ topic }) => topic)) {
-      const offsets = await this.#cluster.offsetsAt(this.#topics.get(topic)!, same.map(({ partition }) => partition), firstOffset)
+      const offsets = await this.#cluster.offsetsAt(
+        this.#topics.get(topic)!,
+        same.map(({ partition }) => partition),
+        firstOffset
+      )
       for (const source of same) {
         source.next = offsets.get(source.partition)!
         source.position ??= source.next
@@ -368,6 +437,10 @@ export class PartitionFetcher {
 }
 
 export const offsetGone = ({ topic, partition }: AssignedPartition, offset: number): BrokerError =>
-  new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, `partition ${partition} of ${topic} does not have offset ${offset}, or not any more`, false)
+  new BrokerError(
+    ErrorCode.OFFSET_OUT_OF_RANGE,
+    `partition ${partition} of ${topic} does not have offset ${offset}, or not any more`,
+    false
+  )
 
 const nameOf = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`

@@ -47,7 +47,14 @@ export interface FetchResult<Key = Buffer, Value = Buffer> {
   readonly nextOffset: number
 }
 
-const optionNames = ['topic', 'partitions', 'from', 'isolation', 'onError', 'deserializers'] as const satisfies ReadonlyArray<keyof ReaderOptions>
+const optionNames = [
+  'topic',
+  'partitions',
+  'from',
+  'isolation',
+  'onError',
+  'deserializers'
+] as const satisfies ReadonlyArray<keyof ReaderOptions>
 const fetchOptionNames = ['partition', 'offset', 'maxBytes'] as const satisfies ReadonlyArray<keyof FetchOptions>
 const usualFetchBytes = 2 ** 20
 
@@ -68,14 +75,19 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
 
   /** Programs get theirs from `client.reader()`. @internal */
   constructor (options: ReaderOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
-    if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
+    if (typeof options !== 'object' || options === null) {
+      throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
+    }
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
     if (problem !== undefined) throw problem
-    if (partitions !== undefined && (!Array.isArray(partitions) || partitions.length === 0)) throw invalidArgument('partitions', partitions, 'a list of numbers, such as [0, 1]')
+    if (partitions !== undefined && (!Array.isArray(partitions) || partitions.length === 0)) {
+      throw invalidArgument('partitions', partitions, 'a list of numbers, such as [0, 1]')
+    }
     for (const partition of partitions ?? []) requireWhole('partitions', partition, 0)
     requireIsolation(isolation)
-    const warn = (error: unknown): void => process.emitWarning(`the reader of ${topic} goes on after a failure: ${String(error)}`, 'RingMQWarning')
+    const warn = (error: unknown): void =>
+      process.emitWarning(`the reader of ${topic} goes on after a failure: ${String(error)}`, 'RingMQWarning')
     const { onError = warn } = options
     if (typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
     this.#options = {
@@ -128,7 +140,9 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       if (stop === undefined) {
         const { admission } = await this.#open()
         stop = AbortSignal.any([left.signal, this.#closed.signal, isWithinHandler ? admission.closing : draining])
-        stop.addEventListener('abort', () => { isStopped = true }, { once: true })
+        stop.addEventListener('abort', () => {
+          isStopped = true
+        }, { once: true })
       }
       if (stop.aborted) return undefined
       reading ??= await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
@@ -186,12 +200,12 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
 
   /** Gives no messages of a partition, or of any, until {@link resume} is called. */
   async pause (partition?: number): Promise<void> {
-    (await this.#get()).pause(partition)
+    ;(await this.#get()).pause(partition)
   }
 
   /** Gives messages of a partition again, or of all. */
   async resume (partition?: number): Promise<void> {
-    (await this.#get()).resume(partition)
+    ;(await this.#get()).resume(partition)
   }
 
   /** Returns the offset of the next message that it gives of a partition; at the end, of the one that will be sent next. */

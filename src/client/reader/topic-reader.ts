@@ -26,17 +26,28 @@ export interface ReadOptions {
  *
  * @throws BrokerError  OFFSET_OUT_OF_RANGE and whatever else a broker refuses for good
  */
-export async function * readBatches (cluster: Cluster, topic: string, positions: readonly ReadPosition[], signal: AbortSignal, { growthMs = Infinity, isolation = 'read-uncommitted' }: ReadOptions = {}): AsyncGenerator<FetchedBatches> {
+export async function* readBatches (
+  cluster: Cluster,
+  topic: string,
+  positions: readonly ReadPosition[],
+  signal: AbortSignal,
+  { growthMs = Infinity, isolation = 'read-uncommitted' }: ReadOptions = {}
+): AsyncGenerator<FetchedBatches> {
   const wanted = positions.filter(({ offset, end }) => offset < end)
-  const fetcher = new PartitionFetcher(cluster, wanted.map(({ partition, offset, end }) => ({ topic, partition, from: offset, end })), { isolation })
+  const fetcher = new PartitionFetcher(
+    cluster,
+    wanted.map(({ partition, offset, end }) => ({ topic, partition, from: offset, end })),
+    { isolation }
+  )
   let open = wanted.length
   let partitionCount = positions.length
   let lookAtMs = systemClock.monotonicMs() + growthMs
   try {
     while (open > 0 && !signal.aborted) {
       const chunk = fetcher.first()
-      if (chunk === undefined) await fetcher.arrival(growthMs === Infinity ? signal : AbortSignal.any([signal, AbortSignal.timeout(growthMs)]))
-      else {
+      if (chunk === undefined) {
+        await fetcher.arrival(growthMs === Infinity ? signal : AbortSignal.any([signal, AbortSignal.timeout(growthMs)]))
+      } else {
         const { source, offset, bytes } = chunk
         if (chunk.end >= source.end) open--
         fetcher.drop(chunk)

@@ -64,7 +64,9 @@ export class TopicReading {
 
   async #place (place: number | Place, partitions: readonly number[]): Promise<void> {
     const { topic, isolation } = this.#options
-    const found = typeof place === 'number' ? partitions.map(partition => [partition, place] as const) : await findOffsets(this.#router.cluster, topic, partitions, place, isolation)
+    const found = typeof place === 'number'
+      ? partitions.map(partition => [partition, place] as const)
+      : await findOffsets(this.#router.cluster, topic, partitions, place, isolation)
     this.#rest()
     for (const [partition, offset] of found) this.#offsets.set(partition, offset)
   }
@@ -83,7 +85,11 @@ export class TopicReading {
     if (this.#open === undefined) {
       const { topic, isolation, onError } = this.#options
       const cluster = this.#router.cluster.apart(fetchAnswerMs)
-      const feed = new MessageFeed(cluster, Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })), { isolation, onOutage: onError })
+      const feed = new MessageFeed(
+        cluster,
+        Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })),
+        { isolation, onOutage: onError }
+      )
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }
     }
@@ -94,7 +100,9 @@ export class TopicReading {
   #rest (): void {
     if (this.#open === undefined) return
     const { feed, cluster } = this.#open
-    for (const { partition, position } of feed.sources) if (position !== undefined) this.#offsets.set(partition, position)
+    for (const { partition, position } of feed.sources) {
+      if (position !== undefined) this.#offsets.set(partition, position)
+    }
     this.#open = undefined
     feed.close()
     cluster.close()
@@ -130,7 +138,11 @@ export class TopicReading {
     return undefined
   }
 
-  async fetch (partition: number, offset: number, bytesMax: number): Promise<{ messages: ConsumedMessage[], nextOffset: number }> {
+  async fetch (
+    partition: number,
+    offset: number,
+    bytesMax: number
+  ): Promise<{ messages: ConsumedMessage[], nextOffset: number }> {
     const { topic, isolation } = this.#options
     const limits = { maxWaitMs: 0, maxBytes: bytesMax, partitionMaxBytes: bytesMax, isolation }
     const { partitions } = this.#router.get(topic) ?? await this.#router.find(topic, false)
@@ -138,13 +150,21 @@ export class TopicReading {
     this.#admission.enter(0)
     try {
       const bytes = await this.#router.askLeader(topic, partition, true, async connection => {
-        const { errorCode, partitions: [answer] } = await fetchBatches(connection, topic, [{ partition, offset }], limits)
+        const { errorCode, partitions: [answer] } = await fetchBatches(
+          connection,
+          topic,
+          [{ partition, offset }],
+          limits
+        )
         check(errorCode)
         if (answer!.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) throw offsetGone({ topic, partition }, offset)
         check(answer!.errorCode)
         return answer!.records
       })
-      const messages = Array.from(messagesIn({ partition, offset, end: Infinity, bytes }), message => messageOf({ topic, partition }, message))
+      const messages = Array.from(
+        messagesIn({ partition, offset, end: Infinity, bytes }),
+        message => messageOf({ topic, partition }, message)
+      )
       return { messages, nextOffset: endOf(bytes, offset) }
     } finally {
       this.#admission.leave(0)
@@ -178,7 +198,9 @@ export class TopicReading {
   /** That one, or all. */
   #named (partition: number | undefined): number[] {
     if (partition === undefined) return [...this.#offsets.keys()]
-    if (!this.#offsets.has(partition)) throw invalidArgument('partition', partition, `one that is read: ${[...this.#offsets.keys()].join(', ')}`)
+    if (!this.#offsets.has(partition)) {
+      throw invalidArgument('partition', partition, `one that is read: ${[...this.#offsets.keys()].join(', ')}`)
+    }
     return [partition]
   }
 }

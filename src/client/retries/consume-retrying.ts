@@ -25,13 +25,24 @@ export interface RetryingOptions {
 }
 
 /** Resolves after the stop signal, when the member has left its group. */
-export async function consumeRetrying (client: OpenClient, { loop, policy, work, concurrency, ...options }: RetryingOptions, signals: RunSignals): Promise<void> {
+export async function consumeRetrying (
+  client: OpenClient,
+  { loop, policy, work, concurrency, ...options }: RetryingOptions,
+  signals: RunSignals
+): Promise<void> {
   const { router, consume } = client
   const names = loop.topics.map(topic => retryNames(topic, loop.group, policy.topicSuffix))
-  const writer = await untilAborted(outlastOutage(async () => {
-    for (const each of names) await openRetryTopics(router, each)
-    return await writerOf(client, options.transactions, loop.onError)
-  }, loop.onError, signals.stop), signals.stop)
+  const writer = await untilAborted(
+    outlastOutage(
+      async () => {
+        for (const each of names) await openRetryTopics(router, each)
+        return await writerOf(client, options.transactions, loop.onError)
+      },
+      loop.onError,
+      signals.stop
+    ),
+    signals.stop
+  )
   if (writer === undefined) return
   for (const { retries, topic } of names) loop.control.follow(retries, topic)
   const shared = {
@@ -44,10 +55,18 @@ export async function consumeRetrying (client: OpenClient, { loop, policy, work,
     store: new FailureStore(router, writer, policy)
   }
   const retryTopics = names.map(({ retries }) => retries)
-  await consume({ ...loop, topics: [...loop.topics, ...retryTopics], wholeTopics: retryTopics }, reading => new RetryingWork(reading, shared), signals)
+  await consume(
+    { ...loop, topics: [...loop.topics, ...retryTopics], wholeTopics: retryTopics },
+    reading => new RetryingWork(reading, shared),
+    signals
+  )
 }
 
-async function writerOf ({ router, admission, runTransactions }: OpenClient, options: TransactionSessionOptions, tell: (error: unknown) => void): Promise<TransactionRunner | ProducerWriter> {
+async function writerOf (
+  { router, admission, runTransactions }: OpenClient,
+  options: TransactionSessionOptions,
+  tell: (error: unknown) => void
+): Promise<TransactionRunner | ProducerWriter> {
   const transactions = runTransactions(options, failureSettings)
   try {
     // Ends what a process of the same name has left open: until then nobody is told the group's offsets.
@@ -55,7 +74,9 @@ async function writerOf ({ router, admission, runTransactions }: OpenClient, opt
     return transactions
   } catch (error) {
     if (!(error instanceof RingMQError) || error.code !== 'UNSUPPORTED_VERSION') throw error
-    tell(new RingMQError(error.code, `a message that fails may be tried again twice: ${error.message}`, { cause: error }))
+    tell(
+      new RingMQError(error.code, `a message that fails may be tried again twice: ${error.message}`, { cause: error })
+    )
     return new ProducerWriter(router, admission, failureSettings, true)
   }
 }

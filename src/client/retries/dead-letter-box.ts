@@ -47,11 +47,13 @@ export class DeadLetterBox {
   }
 
   /** The letters that nobody has settled, in order within each partition. */
-  async * letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
+  async *letters (signal: AbortSignal = never): AsyncGenerator<DeadLetter> {
     const ranges = await unlessAborted(signal, async () => await this.#ranges())
     if (ranges === undefined) return
     await this.#ask(async () => await checkDeadLetters(this.#client.router.cluster, this.#names))
-    for await (const message of this.#open(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)) yield letterOf(message)
+    for await (const message of this.#open(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)) {
+      yield letterOf(message)
+    }
   }
 
   /** @returns how many letters were settled */
@@ -59,9 +61,13 @@ export class DeadLetterBox {
     const { router, runTransactions } = this.#client
     if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
     await this.#ask(async () => await checkDeadLetters(router.cluster, this.#names))
-    const isReady = settlement === 'drop' || (await this.#ask(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
+    const isReady = settlement === 'drop' ||
+      (await this.#ask(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
     if (!isReady) await openRetryTopics(router, this.#names)
-    const transactions = runTransactions({ transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`, transactionMs }, failureSettings)
+    const transactions = runTransactions({
+      transactionalId: `ringmq-dead-letters-${this.#names.deadLetters}`,
+      transactionMs
+    }, failureSettings)
     // From now on nobody else can commit anything with this id, and what was committed before can be read.
     await transactions.run(() => {}, signal)
     const ranges = (await this.#ranges())!
@@ -92,7 +98,11 @@ export class DeadLetterBox {
     const { deadLetters } = this.#names
     return await this.#ask(async () => {
       if ((await cluster.existingTopics([deadLetters])).length === 0) return undefined
-      return (await cluster.topicWithOffsets(deadLetters, ({ partitions }) => partitions.map(({ index }) => index), 'read-committed')).offsets
+      return (await cluster.topicWithOffsets(
+        deadLetters,
+        ({ partitions }) => partitions.map(({ index }) => index),
+        'read-committed'
+      )).offsets
     })
   }
 
@@ -101,17 +111,21 @@ export class DeadLetterBox {
     return await retrying(this.#client.router.cluster.timeoutMs, async inTime => await inTime(lookUp()), isOutage)
   }
 
-  async * #open (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
+  async *#open (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
     for await (const message of this.#read(ranges, signal)) if (!isNote(message) && !settled.has(message)) yield message
   }
 
-  async * #read (ranges: Ranges, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
+  async *#read (ranges: Ranges, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
     const { router: { cluster } } = this.#client
     const { deadLetters: topic } = this.#names
     const next = new Map(Array.from(ranges, ([partition, { start }]) => [partition, start]))
     for (;;) {
       try {
-        const positions = Array.from(ranges, ([partition, { end }]) => ({ partition, offset: next.get(partition)!, end }))
+        const positions = Array.from(ranges, ([partition, { end }]) => ({
+          partition,
+          offset: next.get(partition)!,
+          end
+        }))
         for await (const batches of readBatches(cluster, topic, positions, signal, { isolation: 'read-committed' })) {
           const { partition, offset } = batches
           for (const message of messagesIn(batches)) yield messageOf({ topic, partition }, message)
@@ -121,7 +135,9 @@ export class DeadLetterBox {
       } catch (error) {
         if (!(error instanceof BrokerError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error
         // Somebody has deleted letters that are settled, or retention has.
-        for (const [partition, { start }] of await this.#ranges() ?? []) next.set(partition, Math.max(start, next.get(partition) ?? 0))
+        for (const [partition, { start }] of await this.#ranges() ?? []) {
+          next.set(partition, Math.max(start, next.get(partition) ?? 0))
+        }
       }
     }
   }
@@ -131,7 +147,9 @@ export class DeadLetterBox {
     const messages = load.messages()
     for (const message of messages) await makeRoomFor(this.#client.router, message)
     try {
-      await transactions.run(async transaction => { await Promise.all(messages.map(async message => await transaction.send(message))) }, signal)
+      await transactions.run(async transaction => {
+        await Promise.all(messages.map(async message => await transaction.send(message)))
+      }, signal)
     } catch (error) {
       if (!(error instanceof RingMQError) || error.code !== 'OUTCOME_UNKNOWN') throw error
       await transactions.run(() => {}, signal) // the coordinator answers when the one before has ended
@@ -145,7 +163,9 @@ export class DeadLetterBox {
     const { router } = this.#client
     const { deadLetters: name } = this.#names
     const now = (await this.#ranges())!
-    const unread = new Map(Array.from(now, ([partition, { start, end }]) => [partition, { start: ranges.get(partition)?.end ?? start, end }]))
+    const unread = new Map(
+      Array.from(now, ([partition, { start, end }]) => [partition, { start: ranges.get(partition)?.end ?? start, end }])
+    )
     for await (const message of this.#read(unread, signal)) {
       if (!isNote(message) && !firstLeft.has(message.partition)) firstLeft.set(message.partition, message.offset)
     }
@@ -199,7 +219,15 @@ class Load {
   }
 
   messages (): RawSend[] {
-    const notes = Array.from(this.#notes, ([partition, note]) => ({ topic: this.#names.deadLetters, partition, value: String(note), headers: { [noteHeader]: this.#settlement } }))
-    return [...this.#settlement === 'redrive' ? this.#letters.map(letter => redrivenOf(letter, this.#names)) : [], ...notes]
+    const notes = Array.from(this.#notes, ([partition, note]) => ({
+      topic: this.#names.deadLetters,
+      partition,
+      value: String(note),
+      headers: { [noteHeader]: this.#settlement }
+    }))
+    return [
+      ...this.#settlement === 'redrive' ? this.#letters.map(letter => redrivenOf(letter, this.#names)) : [],
+      ...notes
+    ]
   }
 }

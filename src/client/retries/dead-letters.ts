@@ -1,5 +1,12 @@
 /** The messages of a topic that a group has given up: this is what programs use; the modules that do the work are loaded by the first call. */
-import { type CallOptions, messageProblem, type Moment, optionsProblem, type ProduceMessage, topicProblem } from '../arguments.ts'
+import {
+  type CallOptions,
+  messageProblem,
+  type Moment,
+  optionsProblem,
+  type ProduceMessage,
+  topicProblem
+} from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { ConsumedMessage } from '../reader/message-feed.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -59,7 +66,10 @@ const optionNames = ['group', 'topic', 'retry'] as const satisfies ReadonlyArray
 const filterNames = ['ids', 'key', 'error'] as const satisfies ReadonlyArray<keyof DeadLetterFilter>
 const idPattern = /^\d{1,9}-\d{1,15}$/
 
-interface Opened { readonly box: DeadLetterBox, readonly handler: FailureHandler }
+interface Opened {
+  readonly box: DeadLetterBox
+  readonly handler: FailureHandler
+}
 
 /** Shows the messages of a topic that a group has given up, tries them again, or drops them. Every failure is a `RingMQError`. */
 export class DeadLetters {
@@ -71,7 +81,9 @@ export class DeadLetters {
 
   /** Programs get theirs from `client.deadLetters()`. @internal */
   constructor (options: DeadLettersOptions, load: () => Promise<OpenClient>) {
-    if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, "an object such as { group: 'billing', topic: 'orders' }")
+    if (typeof options !== 'object' || options === null) {
+      throw invalidArgument('options', options, "an object such as { group: 'billing', topic: 'orders' }")
+    }
     const { group, topic, retry } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
     if (problem !== undefined) throw problem
@@ -87,7 +99,7 @@ export class DeadLetters {
    *
    * @example for await (const { id, error } of deadLetters.list({ error: 'no connection' })) console.log(id, error)
    */
-  async * list (options: DeadLetterFilter & CallOptions = {}): AsyncGenerator<DeadLetter, void, undefined> {
+  async *list (options: DeadLetterFilter & CallOptions = {}): AsyncGenerator<DeadLetter, void, undefined> {
     const { signal, ...filter } = options
     const isChosen = choiceOf(filter)
     const { box } = await this.#open()
@@ -135,7 +147,11 @@ export class DeadLetters {
    * @param failure  what the work threw, or its text and time
    * @returns when the message is tried again; null if it is a dead letter now
    */
-  async handleFailedMessage (message: FailedMessage, failure: Error | FailureInfo, options: HandleOptions = {}): Promise<{ readonly due: Date | null }> {
+  async handleFailedMessage (
+    message: FailedMessage,
+    failure: Error | FailureInfo,
+    options: HandleOptions = {}
+  ): Promise<{ readonly due: Date | null }> {
     const problem = messageProblem(message) ?? optionsProblem(options, ['transaction'])
     if (problem !== undefined) throw problem
     return await this.#call(async ({ handler }) => await handler.handle(message, failure, options.transaction))
@@ -148,7 +164,11 @@ export class DeadLetters {
 
   async #open (): Promise<Opened> {
     this.#opened ??= this.#load().then(async client => {
-      const [{ DeadLetterBox }, { FailureHandler }, { retryNames }] = await Promise.all([import('./dead-letter-box.ts'), import('./failure-handler.ts'), import('./retry-names.ts')])
+      const [{ DeadLetterBox }, { FailureHandler }, { retryNames }] = await Promise.all([
+        import('./dead-letter-box.ts'),
+        import('./failure-handler.ts'),
+        import('./retry-names.ts')
+      ])
       const names = retryNames(this.#topic, this.#group, this.#policy.topicSuffix)
       return { box: new DeadLetterBox(client, names), handler: new FailureHandler(client, names, this.#policy) }
     })
@@ -157,21 +177,35 @@ export class DeadLetters {
 }
 
 function explicitChoice (choice: DeadLetterChoice): Choice {
-  if (typeof choice === 'object' && choice !== null && 'all' in choice && choice.all && Object.keys(choice).length === 1) return () => true
+  if (
+    typeof choice === 'object' && choice !== null && 'all' in choice && choice.all && Object.keys(choice).length === 1
+  ) return () => true
   const isChosen = choiceOf(choice as DeadLetterFilter)
-  if (Object.values(choice).every(value => value === undefined)) throw invalidArgument('choice', choice, 'one that says which letters: { ids }, { key }, { error } or { all: true }')
+  if (Object.values(choice).every(value => value === undefined)) {
+    throw invalidArgument('choice', choice, 'one that says which letters: { ids }, { key }, { error } or { all: true }')
+  }
   return isChosen
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function choiceOf (filter: DeadLetterFilter): Choice {
-  if (typeof filter !== 'object' || filter === null) throw invalidArgument('filter', filter, "an object such as { ids: ['0-17'] } or { error: 'no connection' }")
+  if (typeof filter !== 'object' || filter === null) {
+    throw invalidArgument('filter', filter, "an object such as { ids: ['0-17'] } or { error: 'no connection' }")
+  }
   const problem = optionsProblem(filter, filterNames)
   if (problem !== undefined) throw problem
   const { ids, key, error } = filter
-  if (ids !== undefined && !(Array.isArray(ids) && ids.every(id => idPattern.test(id)))) throw invalidArgument('ids', ids, "a list of ids as `list` shows them, such as ['0-17']")
-  if (key !== undefined && typeof key !== 'string' && !(key instanceof Uint8Array)) throw invalidArgument('key', key, 'text or a Uint8Array')
-  if (error !== undefined && typeof error !== 'string') throw invalidArgument('error', error, 'a part of the error\'s text')
+  if (ids !== undefined && !(Array.isArray(ids) && ids.every(id => idPattern.test(id)))) {
+    throw invalidArgument('ids', ids, "a list of ids as `list` shows them, such as ['0-17']")
+  }
+  if (key !== undefined && typeof key !== 'string' && !(key instanceof Uint8Array)) {
+    throw invalidArgument('key', key, 'text or a Uint8Array')
+  }
+  if (error !== undefined && typeof error !== 'string') {
+    throw invalidArgument('error', error, "a part of the error's text")
+  }
   const [wantedIds, wantedKey] = [ids && new Set(ids), key === undefined ? undefined : Buffer.from(key)]
-  return letter => wantedIds?.has(letter.id) !== false && (wantedKey === undefined || letter.key?.equals(wantedKey) === true) && (error === undefined || letter.error?.includes(error) === true)
+  return letter =>
+    wantedIds?.has(letter.id) !== false && (wantedKey === undefined || letter.key?.equals(wantedKey) === true) &&
+    (error === undefined || letter.error?.includes(error) === true)
 }

@@ -63,7 +63,10 @@ type Headers = ConsumedMessage['headers']
 const without = <T>(headers: Readonly<Record<string, T>>, isLeftOut: (name: string) => boolean): Record<string, T> =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => !isLeftOut(name)))
 /** As a producer takes them: a list for each that is repeated. */
-const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<RawMessage['headers']> => ({ ...headers, ...repeatedHeaders })
+const allHeaders = ({ headers, repeatedHeaders }: ConsumedMessage): NonNullable<RawMessage['headers']> => ({
+  ...headers,
+  ...repeatedHeaders
+})
 const isOwn = (name: string): boolean => name.startsWith(prefix) || name === createdHeader
 const textOf = (headers: Headers, name: string): string | undefined => headers[prefix + name]?.toString()
 /** Undefined if there is none: anybody can write to a topic. */
@@ -105,7 +108,8 @@ export function letterOf (message: ConsumedMessage): DeadLetter {
 }
 
 /** @param place  in the topic of the dead letters */
-export const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string => `${partition}-${offset}`
+export const letterId = ({ partition, offset }: Pick<ConsumedMessage, 'partition' | 'offset'>): string =>
+  `${partition}-${offset}`
 
 /** When a message is tried again; undefined: it is a dead letter. */
 function dueMsOf ({ message, atMs, isLast = false }: Failure, policy: CheckedPolicy): number | undefined {
@@ -130,7 +134,17 @@ export function messageOf (failure: Failure, policy: CheckedPolicy): RawMessage 
     value,
     headers: {
       ...without(allHeaders(message), name => name.startsWith(prefix) || isOrder(name)),
-      ...named({ topic, partition, offset, timestamp, group, attempts: attempt, error: errorText(error, errorBytesMax), 'first-failure': firstFailure?.getTime() ?? atMs, 'last-failure': atMs }),
+      ...named({
+        topic,
+        partition,
+        offset,
+        timestamp,
+        group,
+        attempts: attempt,
+        error: errorText(error, errorBytesMax),
+        'first-failure': firstFailure?.getTime() ?? atMs,
+        'last-failure': atMs
+      }),
       ...(dueMs === undefined ? {} : { [deliverAtHeader]: String(dueMs) })
     }
   }
@@ -149,7 +163,15 @@ export function tellOf (failure: Failure, policy: CheckedPolicy): void {
 export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNames): RawMessage {
   const original = originalOf(letter)
   const { topic, partition, offset, timestamp, key, value } = original
-  return { topic: retries, key, value, headers: { ...without(allHeaders(original), isOrder), ...named({ topic, partition, offset, timestamp, group, attempts: 0 }) } }
+  return {
+    topic: retries,
+    key,
+    value,
+    headers: {
+      ...without(allHeaders(original), isOrder),
+      ...named({ topic, partition, offset, timestamp, group, attempts: 0 })
+    }
+  }
 }
 
 const named = (values: Readonly<Record<string, string | number>>): Record<string, string> =>

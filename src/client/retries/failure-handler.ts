@@ -26,7 +26,11 @@ export class FailureHandler {
   }
 
   /** See `DeadLetters.handleFailedMessage`. */
-  async handle (message: FailedMessage, failure: Error | FailureInfo, transaction: Transaction | undefined): Promise<{ readonly due: Date | null }> {
+  async handle (
+    message: FailedMessage,
+    failure: Error | FailureInfo,
+    transaction: Transaction | undefined
+  ): Promise<{ readonly due: Date | null }> {
     const failed = { message: this.#original(message), names: this.#names, ...described(failure) }
     const stored = messageOf(failed, this.#policy)
     try {
@@ -42,12 +46,20 @@ export class FailureHandler {
     return { due: due === undefined ? null : new Date(Number(due)) }
   }
 
-  #original ({ topic, partition, offset, timestamp = systemClock.wallMs(), key = null, value, headers, repeatedHeaders }: FailedMessage): RetriedMessage {
+  #original (
+    { topic, partition, offset, timestamp = systemClock.wallMs(), key = null, value, headers, repeatedHeaders }:
+      FailedMessage
+  ): RetriedMessage {
     const { topic: origin, retries } = this.#names
-    if (topic !== origin && topic !== retries) throw invalidArgument('topic', topic, `${origin}, or ${retries} for one that is tried again`)
+    if (topic !== origin && topic !== retries) {
+      throw invalidArgument('topic', topic, `${origin}, or ${retries} for one that is tried again`)
+    }
     const list = Object.entries({ ...headers, ...repeatedHeaders })
       .flatMap(([name, values]) => [values].flat().map(each => ({ key: name, value: asBuffer(each) })))
-    const read = consumedOf({ topic, partition }, { offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: list })
+    const read = consumedOf(
+      { topic, partition },
+      { offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: list }
+    )
     return topic === retries ? originalOf(read) : { ...read, attempt: 1, firstFailure: null }
   }
 }
@@ -57,7 +69,9 @@ const asBuffer = (value: string | Uint8Array | null): Buffer | null => value ===
 function described (failure: Error | FailureInfo): Pick<Failure, 'error' | 'atMs'> {
   if (failure instanceof Error) return { error: failure, atMs: systemClock.wallMs() }
   const { errorMessage, failureTime = systemClock.wallMs() } = failure ?? {}
-  if (typeof errorMessage !== 'string') throw invalidArgument('failure', failure, "an Error, or an object such as { errorMessage: 'no connection' }")
+  if (typeof errorMessage !== 'string') {
+    throw invalidArgument('failure', failure, "an Error, or an object such as { errorMessage: 'no connection' }")
+  }
   const problem = optionsProblem(failure, ['errorMessage', 'failureTime'])
   if (problem !== undefined) throw problem
   const atMs = momentMs(failureTime)

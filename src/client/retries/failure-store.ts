@@ -36,7 +36,12 @@ export class FailureStore {
   }
 
   /** @param isAgain  it failed before: it may be done all the same, or somebody may have deleted or changed the topics */
-  async store (progress: readonly Progress[], generation: Generation, member: GroupMember, isAgain = false): Promise<void> {
+  async store (
+    progress: readonly Progress[],
+    generation: Generation,
+    member: GroupMember,
+    isAgain = false
+  ): Promise<void> {
     const next = progress.map(({ next }) => next)
     const failures = progress.flatMap(({ failures }) => failures)
     if (failures.length === 0) return await member.commit(generation, next)
@@ -44,7 +49,13 @@ export class FailureStore {
     for (const failure of failures) tellOf(failure, this.#policy)
   }
 
-  async #put (failures: readonly Failure[], next: readonly NextOffset[], generation: Generation, member: GroupMember, isAgain: boolean): Promise<void> {
+  async #put (
+    failures: readonly Failure[],
+    next: readonly NextOffset[],
+    generation: Generation,
+    member: GroupMember,
+    isAgain: boolean
+  ): Promise<void> {
     if (isAgain) {
       if (await isCommitted(next, generation, member)) return
       for (const names of new Set(failures.map(({ names }) => names))) await openRetryTopics(this.#router, names)
@@ -55,14 +66,21 @@ export class FailureStore {
       await sendAll(messages, this.#writer.messages)
       return await member.commit(generation, next)
     }
-    await this.#writer.run(async transaction => {
-      await sendAll(messages, transaction)
-      await transaction.sendOffsets(generation, next)
-    }, undefined, true)
+    await this.#writer.run(
+      async transaction => {
+        await sendAll(messages, transaction)
+        await transaction.sendOffsets(generation, next)
+      },
+      undefined,
+      true
+    )
   }
 }
 
-async function sendAll (messages: readonly RawSend[], writer: { send: (message: RawSend) => Promise<unknown> }): Promise<void> {
+async function sendAll (
+  messages: readonly RawSend[],
+  writer: { send: (message: RawSend) => Promise<unknown> }
+): Promise<void> {
   const inFlight: Array<Promise<unknown>> = []
   let bytes = 0
   for (const message of messages) {
@@ -76,7 +94,13 @@ async function sendAll (messages: readonly RawSend[], writer: { send: (message: 
 }
 
 /** The answer waits for a transaction whose end is not known yet. */
-async function isCommitted (next: readonly NextOffset[], generation: Generation, member: GroupMember): Promise<boolean> {
-  const committed = new Map((await member.offsets(generation)).map(position => [partitionName(position), position.offset]))
+async function isCommitted (
+  next: readonly NextOffset[],
+  generation: Generation,
+  member: GroupMember
+): Promise<boolean> {
+  const committed = new Map(
+    (await member.offsets(generation)).map(position => [partitionName(position), position.offset])
+  )
   return next.every(position => (committed.get(partitionName(position)) ?? -1) >= position.offset)
 }

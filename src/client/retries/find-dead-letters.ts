@@ -16,8 +16,15 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
   const topics = (await cluster.topics(null)).filter(({ internal }) => !internal)
   const found: RetryNames[] = []
   while (topics.length > 0) {
-    const resources = topics.splice(0, topicsAtOnce).map(({ name: resourceName }) => ({ resourceType: topicResource, resourceName, configurationKeys }))
-    for (const { errorCode, errorMessage, resourceName: deadLetters, configs } of (await (await cluster.any()).ask(describeConfigs, 4, { resources })).results) {
+    const resources = topics.splice(0, topicsAtOnce).map(({ name: resourceName }) => ({
+      resourceType: topicResource,
+      resourceName,
+      configurationKeys
+    }))
+    for (
+      const { errorCode, errorMessage, resourceName: deadLetters, configs }
+        of (await (await cluster.any()).ask(describeConfigs, 4, { resources })).results
+    ) {
       if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // it has just been deleted
       check(errorCode, errorMessage)
       const [retryOf, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)

@@ -21,8 +21,17 @@ export interface RetryNames {
 const nameCharsMax = 249
 
 export function retryNames (topic: string, group: string, deadSuffix = usualDeadSuffix): RetryNames {
-  const part = [...Buffer.from(group)].map(byte => /[A-Za-z0-9-]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : `_${byte.toString(16).padStart(2, '0')}`).join('')
-  return { topic, group, retries: shortened(`${topic}.${part}`, retrySuffix), deadLetters: shortened(`${topic}.${part}`, deadSuffix) }
+  const part = [...Buffer.from(group)].map(byte =>
+    /[A-Za-z0-9-]/.test(String.fromCharCode(byte))
+      ? String.fromCharCode(byte)
+      : `_${byte.toString(16).padStart(2, '0')}`
+  ).join('')
+  return {
+    topic,
+    group,
+    retries: shortened(`${topic}.${part}`, retrySuffix),
+    deadLetters: shortened(`${topic}.${part}`, deadSuffix)
+  }
 }
 
 function shortened (stem: string, suffix: string): string {

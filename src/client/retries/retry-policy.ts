@@ -34,7 +34,14 @@ export interface CheckedPolicy {
 }
 
 const modes = ['later', 'wait'] as const
-const optionNames = ['mode', 'maxRetries', 'initialDelay', 'backoffFactor', 'maxDelay', 'topicSuffix'] as const satisfies ReadonlyArray<keyof RetryPolicy>
+const optionNames = [
+  'mode',
+  'maxRetries',
+  'initialDelay',
+  'backoffFactor',
+  'maxDelay',
+  'topicSuffix'
+] as const satisfies ReadonlyArray<keyof RetryPolicy>
 export const retrySuffix = '.retry'
 export const usualDeadSuffix = '.dlq'
 const retriesMax = 1000
@@ -43,17 +50,41 @@ const delayMsMax = 30 * 86_400_000
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function checkedPolicy (policy: RetryPolicy = {}): CheckedPolicy {
-  if (typeof policy !== 'object' || policy === null) throw invalidArgument('retry', policy, 'an object such as { maxRetries: 5 }')
+  if (typeof policy !== 'object' || policy === null) {
+    throw invalidArgument('retry', policy, 'an object such as { maxRetries: 5 }')
+  }
   const problem = optionsProblem(policy, optionNames)
   if (problem !== undefined) throw problem
-  const { mode = 'later', maxRetries = 3, initialDelay = '2s', backoffFactor = 2, maxDelay = '30s', topicSuffix = usualDeadSuffix } = policy
+  const {
+    mode = 'later',
+    maxRetries = 3,
+    initialDelay = '2s',
+    backoffFactor = 2,
+    maxDelay = '30s',
+    topicSuffix = usualDeadSuffix
+  } = policy
   if (!modes.includes(mode)) throw invalidArgument('mode', mode, modes.join(' or '))
-  if (!Number.isInteger(maxRetries) || maxRetries < 0 || maxRetries > retriesMax) throw invalidArgument('maxRetries', maxRetries, `a whole number from 0 to ${retriesMax}`)
-  if (typeof backoffFactor !== 'number' || !(backoffFactor >= 1 && backoffFactor < Infinity)) throw invalidArgument('backoffFactor', backoffFactor, 'a number from 1 on')
-  if (typeof topicSuffix !== 'string' || !/^\.[\w-]{1,50}$/.test(topicSuffix) || topicSuffix === retrySuffix) {
-    throw invalidArgument('topicSuffix', topicSuffix, `a dot and up to 50 letters, digits, "_" or "-", but not ${retrySuffix}, which topics of retries end with`)
+  if (!Number.isInteger(maxRetries) || maxRetries < 0 || maxRetries > retriesMax) {
+    throw invalidArgument('maxRetries', maxRetries, `a whole number from 0 to ${retriesMax}`)
   }
-  return { mode, maxRetries, initialDelayMs: delayOf('initialDelay', initialDelay), backoffFactor, maxDelayMs: delayOf('maxDelay', maxDelay), topicSuffix }
+  if (typeof backoffFactor !== 'number' || !(backoffFactor >= 1 && backoffFactor < Infinity)) {
+    throw invalidArgument('backoffFactor', backoffFactor, 'a number from 1 on')
+  }
+  if (typeof topicSuffix !== 'string' || !/^\.[\w-]{1,50}$/.test(topicSuffix) || topicSuffix === retrySuffix) {
+    throw invalidArgument(
+      'topicSuffix',
+      topicSuffix,
+      `a dot and up to 50 letters, digits, "_" or "-", but not ${retrySuffix}, which topics of retries end with`
+    )
+  }
+  return {
+    mode,
+    maxRetries,
+    initialDelayMs: delayOf('initialDelay', initialDelay),
+    backoffFactor,
+    maxDelayMs: delayOf('maxDelay', maxDelay),
+    topicSuffix
+  }
 }
 
 function delayOf (name: string, delay: Duration): number {

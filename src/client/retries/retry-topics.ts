@@ -22,7 +22,12 @@ const ofSetting = 'ringmq.retry.of'
 /** They say what a topic is for; people may change the others. */
 const telling = [ofSetting, 'ringmq.delay']
 /** A retry is kept as safely and as long as the message that it stands for. */
-const inherited: ReadonlySet<string> = new Set(['min.insync.replicas', 'retention.bytes', 'retention.ms', 'ringmq.flush'])
+const inherited: ReadonlySet<string> = new Set([
+  'min.insync.replicas',
+  'retention.bytes',
+  'retention.ms',
+  'ringmq.flush'
+])
 
 /** A large message may have passed the brokers' limit for requests only because it was compressed. */
 export const failureSettings = producerSettings({ compression: 'gzip', compressionThreshold: 2 ** 20 })
@@ -32,7 +37,10 @@ type Settings = Readonly<Record<string, string>>
 /** @throws RingMQError  INVALID_CONFIG: a topic of this name belongs to somebody else */
 export async function openRetryTopics (router: TopicRouter, names: RetryNames): Promise<void> {
   const origin = await router.find(names.topic, true)
-  const shared = { 'ringmq.retry.of': retryOf(names), [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax)) }
+  const shared = {
+    'ringmq.retry.of': retryOf(names),
+    [bytesSetting]: String(Math.min(origin.bytesMax + headerBytes, bytesMax))
+  }
   await openTopic(router, names.retries, origin, { ...shared, 'ringmq.delay': 'true' })
   await openTopic(router, names.deadLetters, origin, shared)
 }
@@ -59,23 +67,40 @@ async function openTopic (router: TopicRouter, name: string, origin: KnownTopic,
   await router.find(name, false)
 }
 
-async function createTopic (cluster: Cluster, name: string, { name: from, partitions }: KnownTopic, wanted: Settings): Promise<void> {
+async function createTopic (
+  cluster: Cluster,
+  name: string,
+  { name: from, partitions }: KnownTopic,
+  wanted: Settings
+): Promise<void> {
   const settings = (await cluster.topicSettings(from)).filter(({ name }) => inherited.has(name))
   // Whatever the brokers' default is: a message that fails again has the same key and value.
   const all = { ...wanted, 'ringmq.dedup': 'off' }
-  await cluster.createTopic(name, partitions.length, partitions[0]!.replicas.length, [...settings, ...Object.entries(all).map(([name, value]) => ({ name, value }))])
+  await cluster.createTopic(name, partitions.length, partitions[0]!.replicas.length, [
+    ...settings,
+    ...Object.entries(all).map(([name, value]) => ({ name, value }))
+  ])
 }
 
 async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Promise<void> {
   const found = new Map((await cluster.topicSettings(name)).map(({ name, value }) => [name, value]))
   const wrong = telling.filter(setting => wanted[setting] !== undefined && found.get(setting) !== wanted[setting])
   if (wrong.length > 0) {
-    const differences = wrong.map(setting => `${setting} is ${found.get(setting) ?? 'not set'} in place of ${wanted[setting]}`)
-    throw new RingMQError('INVALID_CONFIG', `topic ${name} exists, but is not made for these retries: ${differences.join(', ')}; if nobody else needs it, delete it or set this`)
+    const differences = wrong.map(setting =>
+      `${setting} is ${found.get(setting) ?? 'not set'} in place of ${wanted[setting]}`
+    )
+    throw new RingMQError(
+      'INVALID_CONFIG',
+      `topic ${name} exists, but is not made for these retries: ${
+        differences.join(', ')
+      }; if nobody else needs it, delete it or set this`
+    )
   }
   // The limit of the topic that the messages come from may have been raised.
   const bytes = wanted[bytesSetting]
-  if (bytes !== undefined && Number(found.get(bytesSetting) ?? 0) < Number(bytes)) await cluster.alterTopicSettings(name, [{ name: bytesSetting, value: bytes }])
+  if (bytes !== undefined && Number(found.get(bytesSetting) ?? 0) < Number(bytes)) {
+    await cluster.alterTopicSettings(name, [{ name: bytesSetting, value: bytes }])
+  }
 }
 
 /** @throws RingMQError  INVALID_CONFIG: the topic of this name holds something else */

@@ -18,7 +18,9 @@ import type { RetriedWork } from './retrying-work.ts'
 import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-policy.ts'
 
 /** Options of `client.retryingConsumer()`. */
-export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends Omit<GroupOptions<Key, Value>, 'retries'> {
+export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer>
+  extends Omit<GroupOptions<Key, Value>, 'retries'>
+{
   /** How often and when a message that failed is tried again. */
   readonly retry?: RetryPolicy | undefined
   /**
@@ -49,7 +51,9 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
   /** Programs get theirs from `client.retryingConsumer()`. @internal */
   constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     const loop = loopOptions(options, ['retry', 'transactionalId'])
-    if ('retries' in options) throw invalidArgument('retries', options.retries, 'retry: { maxRetries }, for each message')
+    if ('retries' in options) {
+      throw invalidArgument('retries', options.retries, 'retry: { maxRetries }, for each message')
+    }
     const { transactionalId, retry } = options
     transactionMsOf({ transactionalId }) // refuses a wrong id
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
@@ -65,7 +69,10 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
    *
    * @example await consumer.run(async ({ value }) => { await sendMail(value) })
    */
-  async run (work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>, options: RetryingRunOptions = {}): Promise<void> {
+  async run (
+    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
+    options: RetryingRunOptions = {}
+  ): Promise<void> {
     checkCall(work, options, ['concurrency'])
     const { signal, concurrency = 1 } = options
     requireWhole('concurrency', concurrency, 1)
@@ -75,7 +82,11 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
       const tracedWork = traced(loop.group, typed, client.router.cluster)
-      await consumeRetrying(client, { loop, policy: this.#policy, transactions, work: tracedWork, concurrency }, signals)
+      await consumeRetrying(
+        client,
+        { loop, policy: this.#policy, transactions, work: tracedWork, concurrency },
+        signals
+      )
     })
   }
 }

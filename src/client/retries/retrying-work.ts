@@ -134,21 +134,26 @@ export class RetryingWork implements ReadingWork {
     const { marks, concurrency } = this.#options
     const { isCareful } = marks
     const commitAtMs = systemClock.monotonicMs() + commitMs
-    await inLanes(isCareful ? messages.slice(0, 1) : messages, message => this.#laneOf(message), concurrency, async message => {
-      while (turns.isDue()) await turns.next()
-      if (this.#outcomes.has(message)) return true
-      // A mark would commit an offset behind messages that are not stored yet.
-      if (this.#standing.has(partitionName(message))) return false
-      if (over.aborted || systemClock.monotonicMs() > commitAtMs) return false
-      if (isCareful && !givenUp.has(message)) {
-        await (this.#marking = marks.mark(message, this.#reading))
-        if (over.aborted) return false
+    await inLanes(
+      isCareful ? messages.slice(0, 1) : messages,
+      message => this.#laneOf(message),
+      concurrency,
+      async message => {
+        while (turns.isDue()) await turns.next()
+        if (this.#outcomes.has(message)) return true
+        // A mark would commit an offset behind messages that are not stored yet.
+        if (this.#standing.has(partitionName(message))) return false
+        if (over.aborted || systemClock.monotonicMs() > commitAtMs) return false
+        if (isCareful && !givenUp.has(message)) {
+          await (this.#marking = marks.mark(message, this.#reading))
+          if (over.aborted) return false
+        }
+        const failure = givenUp.has(message) ? this.#giveUp(message) : await this.#attempt(message)
+        if (failure !== undefined && context.signal.aborted) return false
+        this.#outcomes.set(message, failure)
+        return failure === undefined || !this.#isTriedInPlace(failure)
       }
-      const failure = givenUp.has(message) ? this.#giveUp(message) : await this.#attempt(message)
-      if (failure !== undefined && context.signal.aborted) return false
-      this.#outcomes.set(message, failure)
-      return failure === undefined || !this.#isTriedInPlace(failure)
-    })
+    )
   }
 
   /** What has to be worked on in its order. */
@@ -156,7 +161,8 @@ export class RetryingWork implements ReadingWork {
     const { concurrency, policy } = this.#options
     if (concurrency === 1) return ''
     const { key, offset } = message
-    return partitionName(message) + (policy.mode === 'wait' ? '' : key === null ? `/${offset}` : `:${key.toString('latin1')}`)
+    return partitionName(message) +
+      (policy.mode === 'wait' ? '' : key === null ? `/${offset}` : `:${key.toString('latin1')}`)
   }
 
   /**
@@ -211,7 +217,13 @@ export class RetryingWork implements ReadingWork {
 
   #giveUp (message: ConsumedMessage): Failure {
     const error = 'the consumer ended several times while it worked on this message, without telling why'
-    return { message: this.#original(message), names: this.#namesOf(message), error, atMs: systemClock.wallMs(), isLast: true }
+    return {
+      message: this.#original(message),
+      names: this.#namesOf(message),
+      error,
+      atMs: systemClock.wallMs(),
+      isLast: true
+    }
   }
 
   #namesOf ({ topic }: ConsumedMessage): RetryNames {
@@ -219,7 +231,9 @@ export class RetryingWork implements ReadingWork {
   }
 
   #original (message: ConsumedMessage): RetriedMessage {
-    return this.#namesOf(message).topic === message.topic ? { ...message, attempt: 1, firstFailure: null } : originalOf(message)
+    return this.#namesOf(message).topic === message.topic
+      ? { ...message, attempt: 1, firstFailure: null }
+      : originalOf(message)
   }
 
   /** Stores the failures and the offsets. If that fails, its partitions stand until it is done. */
@@ -244,7 +258,7 @@ export class RetryingWork implements ReadingWork {
 
   async #storeLater (progress: Progress): Promise<void> {
     const { over, offsets, generation, member } = this.#reading
-    for (let failures = 1; ; failures++) {
+    for (let failures = 1;; failures++) {
       try {
         return await this.#options.store.store([progress], generation, member, true)
       } catch (error) {
@@ -268,11 +282,19 @@ export class RetryingWork implements ReadingWork {
   }
 
   /** Others go on meanwhile. @param messages  that are worked on first after that */
-  #stand ({ topic, partition }: AssignedPartition, reason: Promise<void>, messages: readonly ConsumedMessage[] = []): void {
+  #stand (
+    { topic, partition }: AssignedPartition,
+    reason: Promise<void>,
+    messages: readonly ConsumedMessage[] = []
+  ): void {
     const { feed, over } = this.#reading
     const name = partitionName({ topic, partition })
     const before = this.#standing.get(name)
-    const standing: Standing = { ended: Promise.all([before?.ended, reason]), messages: [...before?.messages ?? [], ...messages], next: before?.next ?? [] }
+    const standing: Standing = {
+      ended: Promise.all([before?.ended, reason]),
+      messages: [...before?.messages ?? [], ...messages],
+      next: before?.next ?? []
+    }
     this.#standing.set(name, standing)
     feed.pause({ topic, partition })
     const goOn = async (): Promise<void> => {
@@ -286,7 +308,12 @@ export class RetryingWork implements ReadingWork {
 }
 
 /** Works on the items of each lane in their order, and on several lanes at once. @param work  resolves with false if the rest of the lane is not to be begun */
-async function inLanes<T> (items: readonly T[], laneOf: (item: T) => string, lanesMax: number, work: (item: T) => Promise<boolean>): Promise<void> {
+async function inLanes<T> (
+  items: readonly T[],
+  laneOf: (item: T) => string,
+  lanesMax: number,
+  work: (item: T) => Promise<boolean>
+): Promise<void> {
   const lanes = Map.groupBy(items, laneOf).values()
   const workOn = async (): Promise<void> => {
     for (const lane of lanes) {
@@ -297,7 +324,8 @@ async function inLanes<T> (items: readonly T[], laneOf: (item: T) => string, lan
 }
 
 /** The same progress cannot be stored later either. */
-const endsReading = (error: unknown): boolean => isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
+const endsReading = (error: unknown): boolean =>
+  isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
 
 function note (done: Map<string, Progress>, next: NextOffset, failure?: Failure): Progress {
   const name = partitionName(next)
@@ -310,5 +338,11 @@ function note (done: Map<string, Progress>, next: NextOffset, failure?: Failure)
 
 function heldUp (error: unknown, { next, failures }: Progress): unknown {
   if (!(error instanceof RingMQError) || failures.length === 0) return error
-  return new RingMQError(error.code, `the failed messages of ${partitionName(next)} cannot be stored, and the group does not go on there before they are: ${error.message}`, { canRetry: true, cause: error })
+  return new RingMQError(
+    error.code,
+    `the failed messages of ${
+      partitionName(next)
+    } cannot be stored, and the group does not go on there before they are: ${error.message}`,
+    { canRetry: true, cause: error }
+  )
 }

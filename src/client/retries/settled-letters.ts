@@ -12,7 +12,10 @@ import type { ConsumedMessage } from '../reader/message-feed.ts'
 export const noteHeader = 'ringmq-dlq-settled'
 
 /** Offsets, both inclusive. What lies between two settled letters counts as settled if it is no letter. */
-interface Range { readonly first: number, last: number }
+interface Range {
+  readonly first: number
+  last: number
+}
 
 /** Writes the note for one partition. Offsets come in ascending order. */
 export class SettledNote {
@@ -45,7 +48,10 @@ export class SettledLetters {
     const found = new Map<number, Range[]>()
     for await (const message of messages) {
       if (!isNote(message)) continue
-      const ranges = [...String(message.value).matchAll(/(\d+)(?:-(\d+))?/g)].map(([, first, last = first]) => ({ first: Number(first), last: Number(last) }))
+      const ranges = [...String(message.value).matchAll(/(\d+)(?:-(\d+))?/g)].map(([, first, last = first]) => ({
+        first: Number(first),
+        last: Number(last)
+      }))
       found.set(message.partition, (found.get(message.partition) ?? []).concat(ranges))
     }
     for (const [partition, ranges] of found) settled.#ranges.set(partition, merged(ranges))

@@ -20,7 +20,12 @@ const startsMax = 3
 const startsPrefix = 'starts='
 const working = 'working'
 
-const markAt = ({ topic, partition, offset }: NextOffset, metadata: string): NextOffset => ({ topic, partition, offset, metadata })
+const markAt = ({ topic, partition, offset }: NextOffset, metadata: string): NextOffset => ({
+  topic,
+  partition,
+  offset,
+  metadata
+})
 
 export class StartMarks {
   readonly #messagesMax: number
@@ -43,7 +48,10 @@ export class StartMarks {
   }
 
   /** Notes that work begins. @returns those that must not be worked on again */
-  async begin (messages: readonly ConsumedMessage[], { generation, member, offsets }: Reading): Promise<ReadonlySet<ConsumedMessage>> {
+  async begin (
+    messages: readonly ConsumedMessage[],
+    { generation, member, offsets }: Reading
+  ): Promise<ReadonlySet<ConsumedMessage>> {
     if (generation !== this.#generation) {
       this.#committed = new Map((await member.offsets(generation)).map(next => [partitionName(next), next]))
       this.#begun.clear()

@@ -61,7 +61,7 @@ export interface RequestRetryEvent {
 /** A channel that takes events of one type. */
 interface EventChannel<E> {
   readonly hasSubscribers: boolean
-  publish (event: E): void
+  publish(event: E): void
 }
 const eventChannel = <E>(name: string): EventChannel<E> => channel(name)
 

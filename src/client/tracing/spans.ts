@@ -33,7 +33,8 @@ let api: typeof Api | undefined
 let isMissing = false
 
 /** Whether an SDK is there. It is asked for each message, and costs about as much as a small object. */
-export const hasTracer = (): boolean => registry[registered]?.trace !== undefined && !isMissing && (api !== undefined || load())
+export const hasTracer = (): boolean =>
+  registry[registered]?.trace !== undefined && !isMissing && (api !== undefined || load())
 
 function load (): boolean {
   try {
@@ -50,7 +51,10 @@ function load (): boolean {
  * that has a span: then this span comes in between.
  */
 export async function sendInSpan<M extends RawMessage, R> (
-  client: SpanClient, messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>
+  client: SpanClient,
+  messages: readonly M[],
+  isBatch: boolean,
+  send: (messages: readonly M[]) => Promise<R>
 ): Promise<R> {
   const { context, propagation, SpanKind, trace } = api!
   const active = context.active()
@@ -66,7 +70,11 @@ export async function sendInSpan<M extends RawMessage, R> (
   const carried: Record<string, string> = {}
   propagation.inject(trace.setSpan(active, span), carried)
   return await untilDone(span, async () => {
-    const result = await send(given.map((message, i) => origins[i] === undefined ? { ...message, headers: { ...message.headers, ...carried } } : message))
+    const result = await send(
+      given.map((message, i) =>
+        origins[i] === undefined ? { ...message, headers: { ...message.headers, ...carried } } : message
+      )
+    )
     if (!isBatch) span.setAttributes(placeOf(result as Partial<SentMessage & { readonly id: string }>))
     return result
   })
@@ -81,7 +89,11 @@ export function runOutsideSpans<R> (run: () => R): R {
 
 /** Does work whose span continues that of the message, or is linked to those of a portion's messages. */
 export async function processInSpan<R> (
-  client: SpanClient | undefined, group: string, messages: readonly ConsumedMessage[], isBatch: boolean, work: () => R | Promise<R>
+  client: SpanClient | undefined,
+  group: string,
+  messages: readonly ConsumedMessage[],
+  isBatch: boolean,
+  work: () => R | Promise<R>
 ): Promise<R> {
   const { context, SpanKind, trace } = api!
   const active = context.active()
@@ -93,7 +105,10 @@ export async function processInSpan<R> (
 
 /** Has a span only within another one: by itself a consumer commits several times a second, which would be as many traces. */
 export async function commitInSpan (
-  client: SpanClient | undefined, group: string, offsets: readonly NextOffset[], commit: () => Promise<void>
+  client: SpanClient | undefined,
+  group: string,
+  offsets: readonly NextOffset[],
+  commit: () => Promise<void>
 ): Promise<void> {
   const { context, SpanKind, trace } = api!
   if (trace.getSpan(context.active()) === undefined) return await commit()
@@ -111,11 +126,18 @@ interface SpanDetails {
 
 type Place = Partial<SentMessage> & { readonly value?: unknown }
 
-function startSpan (operation: Operation, places: readonly Place[], details: SpanDetails, parent: Api.Context): Api.Span {
+function startSpan (
+  operation: Operation,
+  places: readonly Place[],
+  details: SpanDetails,
+  parent: Api.Context
+): Api.Span {
   const { client, kind, links = [], isBatch = false, group } = details
   const [first = {}] = places
   const topic = places.every(({ topic }) => topic === first.topic) ? first.topic : undefined
-  const partition = topic !== undefined && places.every(({ partition }) => partition === first.partition) ? first.partition : undefined
+  const partition = topic !== undefined && places.every(({ partition }) => partition === first.partition)
+    ? first.partition
+    : undefined
   const attributes = {
     'messaging.system': 'kafka',
     'messaging.operation.name': operation,
@@ -127,14 +149,24 @@ function startSpan (operation: Operation, places: readonly Place[], details: Spa
     ...(isBatch ? { 'messaging.batch.message_count': places.length } : {}),
     ...placeOf({ partition, offset: places.length === 1 ? first.offset : undefined })
   }
-  return api!.trace.getTracer('ringmq').startSpan(topic === undefined ? operation : `${operation} ${topic}`, { kind, links, attributes }, parent)
+  return api!.trace.getTracer('ringmq').startSpan(topic === undefined ? operation : `${operation} ${topic}`, {
+    kind,
+    links,
+    attributes
+  }, parent)
 }
 
 function clientAttributes ({ clientId, address }: SpanClient): Api.Attributes {
   return { 'messaging.client.id': clientId, 'server.address': address.host, 'server.port': address.port }
 }
 
-function placeOf ({ partition, offset = -1, id }: { readonly partition?: number | undefined, readonly offset?: number | undefined, readonly id?: string }): Api.Attributes {
+function placeOf (
+  { partition, offset = -1, id }: {
+    readonly partition?: number | undefined
+    readonly offset?: number | undefined
+    readonly id?: string
+  }
+): Api.Attributes {
   return {
     ...(partition === undefined ? {} : { 'messaging.destination.partition.id': String(partition) }),
     ...(offset < 0 ? {} : { 'messaging.kafka.offset': offset }),
@@ -146,7 +178,10 @@ async function untilDone<R> (span: Api.Span, work: () => Promise<R>): Promise<R>
   try {
     return await work()
   } catch (error) {
-    span.setAttribute('error.type', error instanceof RingMQError ? error.code : error instanceof Error ? error.name : '_OTHER')
+    span.setAttribute(
+      'error.type',
+      error instanceof RingMQError ? error.code : error instanceof Error ? error.name : '_OTHER'
+    )
     const message = withoutSecrets(error instanceof Error ? String(error.message) : String(error))
     span.setStatus({ code: api!.SpanStatusCode.ERROR, message })
     throw error
@@ -164,17 +199,25 @@ const getter: Api.TextMapGetter<Headers> = {
   }
 }
 
-const contextOf = (headers: Headers, outer = api!.ROOT_CONTEXT): Api.Context => api!.propagation.extract(outer, headers, getter)
+const contextOf = (headers: Headers, outer = api!.ROOT_CONTEXT): Api.Context =>
+  api!.propagation.extract(outer, headers, getter)
 /** The span in which a message was sent; undefined: its headers name none. */
-const originOf = (headers: Headers | undefined): Api.SpanContext | undefined => headers === undefined ? undefined : api!.trace.getSpanContext(contextOf(headers))
+const originOf = (headers: Headers | undefined): Api.SpanContext | undefined =>
+  headers === undefined ? undefined : api!.trace.getSpanContext(contextOf(headers))
 
 function withoutTrace<M extends RawMessage> (message: M): M {
   const names = api!.propagation.fields()
-  return { ...message, headers: Object.fromEntries(Object.entries(message.headers ?? {}).filter(([name]) => !names.includes(name))) }
+  return {
+    ...message,
+    headers: Object.fromEntries(Object.entries(message.headers ?? {}).filter(([name]) => !names.includes(name)))
+  }
 }
 
 /** One link to each span, with the place of its first message. */
-function linksTo (origins: Iterable<Api.SpanContext | undefined>, places: ReadonlyArray<Partial<SentMessage>> = []): Api.Link[] {
+function linksTo (
+  origins: Iterable<Api.SpanContext | undefined>,
+  places: ReadonlyArray<Partial<SentMessage>> = []
+): Api.Link[] {
   const links = new Map<string, Api.Link>()
   let index = 0
   for (const origin of origins) {

@@ -11,7 +11,10 @@ export const tracesSends = (): boolean => sending.hasSubscribers || hasTracer()
 
 /** Sends messages, with headers that carry the trace if there is one. */
 export async function traceSend<M extends RawMessage, R> (
-  client: SpanClient, messages: readonly M[], isBatch: boolean, send: (messages: readonly M[]) => Promise<R>
+  client: SpanClient,
+  messages: readonly M[],
+  isBatch: boolean,
+  send: (messages: readonly M[]) => Promise<R>
 ): Promise<R> {
   const tell = async (messages: readonly M[]): Promise<R> =>
     await sending.tracePromise(async () => await send(messages), { messages: messages as readonly MessageToSend[] })
@@ -27,14 +30,18 @@ export function traced<Work extends AnyWork> (group: string, work: Work, client?
     if (!processing.hasSubscribers && !hasTracer()) return work(given as never, context as never)
     const isBatch = Array.isArray(given)
     const messages: readonly ConsumedMessage[] = isBatch ? given : [given]
-    const tell = async (): Promise<unknown> => await processing.tracePromise(async () => await work(given as never, context as never), { group, messages })
+    const tell = async (): Promise<unknown> =>
+      await processing.tracePromise(async () => await work(given as never, context as never), { group, messages })
     return hasTracer() ? processInSpan(client, group, messages, isBatch, tell) : tell()
   }
   return run as Work
 }
 
 export async function traceCommit (
-  group: string, offsets: readonly NextOffset[], commit: () => Promise<void>, client?: SpanClient
+  group: string,
+  offsets: readonly NextOffset[],
+  commit: () => Promise<void>,
+  client?: SpanClient
 ): Promise<void> {
   const tell = async (): Promise<void> => await committing.tracePromise(commit, { group, offsets })
   return hasTracer() ? await commitInSpan(client, group, offsets, tell) : await tell()

@@ -6,7 +6,12 @@ import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs, retrying } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { Lane, Lanes } from '../producer/accumulator.ts'
-import { type MessageToSend, type RawSend, messageToSendProblem, type SentMessage } from '../producer/message-to-send.ts'
+import {
+  type MessageToSend,
+  type RawSend,
+  messageToSendProblem,
+  type SentMessage
+} from '../producer/message-to-send.ts'
 import { MessageWriter } from '../producer/message-writer.ts'
 import type { GroupMemberName, OffsetToCommit, Transaction } from '../producer/producer.ts'
 import type { BatchSettings } from '../producer/producer-options.ts'
@@ -14,12 +19,20 @@ import { type AnySerializers, serialized } from '../producer/serializers.ts'
 import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceCommit } from '../tracing/tracing.ts'
-import { type NextOffset, produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
+import {
+  type NextOffset,
+  produceVersion,
+  type TransactionIdentity,
+  type TransactionSession
+} from './transaction-session.ts'
 import { produceBatch } from '../cluster/wire.ts'
 
 const allReplicas = -1
 
-interface JoiningPartition { readonly topic: string, readonly partition: number }
+interface JoiningPartition {
+  readonly topic: string
+  readonly partition: number
+}
 
 export class OpenTransaction implements Transaction {
   readonly signal: AbortSignal
@@ -43,20 +56,34 @@ export class OpenTransaction implements Transaction {
   /** It is being committed, or it is committed. */
   #isOver = false
 
-  constructor (router: TopicRouter, admission: Admission, settings: BatchSettings, session: TransactionSession, identity: TransactionIdentity, signal: AbortSignal) {
+  constructor (
+    router: TopicRouter,
+    admission: Admission,
+    settings: BatchSettings,
+    session: TransactionSession,
+    identity: TransactionIdentity,
+    signal: AbortSignal
+  ) {
     this.#router = router
     this.#settings = settings
     const laneOf = (topic: KnownTopic, partition: number): Lane<BatchBuilder, number> => {
       if (this.#failure !== undefined) throw this.#failure.error
-      return this.#lanes.get(topic.name, partition) ?? this.#lanes.add(topic.name, partition, this.#openLane(topic, partition))
+      return this.#lanes.get(topic.name, partition) ??
+        this.#lanes.add(topic.name, partition, this.#openLane(topic, partition))
     }
     this.#writer = new MessageWriter(router, admission, {
-      settings, laneOf, isPart: true, sendDelayed: async message => await this.#sendDelayed(message)
+      settings,
+      laneOf,
+      isPart: true,
+      sendDelayed: async message => await this.#sendDelayed(message)
     })
     this.#session = session
     this.#identity = identity
     this.signal = signal
-    this.#joins = new Lane<JoiningPartition[], void>(() => [], async partitions => await session.join(identity, partitions))
+    this.#joins = new Lane<JoiningPartition[], void>(
+      () => [],
+      async partitions => await session.join(identity, partitions)
+    )
   }
 
   /** Brokers may know of it. */
@@ -86,7 +113,13 @@ export class OpenTransaction implements Transaction {
     if (this.#stored === undefined) return undefined
     const { topic, partition, offset } = this.#stored
     const { cluster } = this.#router
-    for await (const batches of readBatches(cluster, topic, [{ partition, offset, end: offset + 1 }], AbortSignal.timeout(cluster.timeoutMs), { isolation: 'read-committed' })) {
+    for await (const batches of readBatches(
+      cluster,
+      topic,
+      [{ partition, offset, end: offset + 1 }],
+      AbortSignal.timeout(cluster.timeoutMs),
+      { isolation: 'read-committed' }
+    )) {
       if (messagesIn(batches).next().done === false) return true
       if (endOf(batches.bytes, offset) > offset) return false
     }
@@ -107,7 +140,10 @@ export class OpenTransaction implements Transaction {
     const { topic } = message
     if (!this.#takesDelays.has(topic)) this.#takesDelays.set(topic, takesDelays(this.#router, topic))
     if (await this.#takesDelays.get(topic) !== true) {
-      throw new RingMQError('INVALID_CONFIG', `a transaction can delay messages only in a topic with ringmq.delay=true, which ${topic} is not`)
+      throw new RingMQError(
+        'INVALID_CONFIG',
+        `a transaction can delay messages only in a topic with ringmq.delay=true, which ${topic} is not`
+      )
     }
     const headers = { ...message.headers, 'ringmq-delay-ms': String(durationMs(delay!)) }
     return { ...await this.#writer.sendUntraced({ ...message, headers }, true), offset: -1 }
@@ -116,18 +152,34 @@ export class OpenTransaction implements Transaction {
   sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void> {
     return this.#track(async () => {
       const owner = typeof group === 'string' ? { group } : group
-      if (typeof owner?.group !== 'string' || owner.group === '') throw invalidArgument('group', group, 'the name of a consumer group, or { group, memberId, generation }')
-      if (!Array.isArray(offsets)) throw invalidArgument('offsets', offsets, "a list such as [{ topic: 'orders', partition: 0, offset: 17 }]")
+      if (typeof owner?.group !== 'string' || owner.group === '') {
+        throw invalidArgument('group', group, 'the name of a consumer group, or { group, memberId, generation }')
+      }
+      if (!Array.isArray(offsets)) {
+        throw invalidArgument('offsets', offsets, "a list such as [{ topic: 'orders', partition: 0, offset: 17 }]")
+      }
       const next = offsets.map(checkedOffset)
       if (next.length === 0) return
       this.#isBegun = true
-      await traceCommit(owner.group, next, async () => await this.#session.storeOffsets(this.#identity, owner, next), this.#router.cluster)
+      await traceCommit(
+        owner.group,
+        next,
+        async () => await this.#session.storeOffsets(this.#identity, owner, next),
+        this.#router.cluster
+      )
     })
   }
 
   /** Runs a part of the transaction. Its failure is that of the whole, also if nobody waits for the part itself. */
   #track<T> (run: () => Promise<T>): Promise<T> {
-    if (this.#isOver) return Promise.reject(new RingMQError('TRANSACTION_ENDED', 'the transaction has ended: its work must wait for everything that uses it'))
+    if (this.#isOver) {
+      return Promise.reject(
+        new RingMQError(
+          'TRANSACTION_ENDED',
+          'the transaction has ended: its work must wait for everything that uses it'
+        )
+      )
+    }
     const part = this.#failure === undefined ? run() : Promise.reject(this.#failure.error)
     const settled = part.then(() => {}, error => this.fail(error)).finally(() => this.#open.delete(settled))
     this.#open.add(settled)
@@ -156,7 +208,14 @@ export class OpenTransaction implements Transaction {
     const sequence = sequences.get(name) ?? 0
     const records = batch.finish(codecFor(batch, this.#settings), this.#identity, sequence, true)
     const { answerMs } = this.#router.cluster
-    const options = { topic, partition, acks: allReplicas, timeoutMs: brokerTimeoutMs(answerMs), transactionalId: this.#session.transactionalId, version: produceVersion(this.#identity) }
+    const options = {
+      topic,
+      partition,
+      acks: allReplicas,
+      timeoutMs: brokerTimeoutMs(answerMs),
+      transactionalId: this.#session.transactionalId,
+      version: produceVersion(this.#identity)
+    }
     try {
       const baseOffset = await this.#router.askLeader(topic, partition, true, async connection => {
         const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
@@ -182,10 +241,16 @@ async function takesDelays (router: TopicRouter, topic: string): Promise<boolean
   return settings.some(({ name, value }) => name === 'ringmq.delay' && value === 'true')
 }
 
-function checkedOffset ({ topic, partition, offset, metadata }: OffsetToCommit & Pick<NextOffset, 'metadata'>): NextOffset {
+function checkedOffset (
+  { topic, partition, offset, metadata }: OffsetToCommit & Pick<NextOffset, 'metadata'>
+): NextOffset {
   const next = Number(offset)
   if (typeof topic !== 'string' || topic === '') throw invalidArgument('topic', topic, 'the name of a topic')
-  if (!Number.isInteger(partition) || partition < 0) throw invalidArgument('partition', partition, 'the number of a partition')
-  if (typeof offset === 'string' || !Number.isSafeInteger(next) || next < 0) throw invalidArgument('offset', offset, 'that of the first message that is still to be read, as a number')
+  if (!Number.isInteger(partition) || partition < 0) {
+    throw invalidArgument('partition', partition, 'the number of a partition')
+  }
+  if (typeof offset === 'string' || !Number.isSafeInteger(next) || next < 0) {
+    throw invalidArgument('offset', offset, 'that of the first message that is still to be read, as a number')
+  }
   return { topic, partition, offset: next, metadata: typeof metadata === 'string' ? metadata : undefined }
 }

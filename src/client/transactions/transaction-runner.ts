@@ -9,12 +9,19 @@ import { RingMQError } from '../errors/error.ts'
 import { OpenTransaction } from './open-transaction.ts'
 import type { BatchSettings } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
-import { isEpochError, type TransactionIdentity, TransactionSession, type TransactionSessionOptions } from './transaction-session.ts'
+import {
+  isEpochError,
+  type TransactionIdentity,
+  TransactionSession,
+  type TransactionSessionOptions
+} from './transaction-session.ts'
 
 type Work<T> = (transaction: OpenTransaction) => T | Promise<T>
 
 /** A transaction's turn. Its caller may be told of a failure before the last request to the coordinator has ended. */
-interface Turn { lastRequest?: Promise<unknown> }
+interface Turn {
+  lastRequest?: Promise<unknown>
+}
 
 /** A caller that has given up, or whose broker is away, waits this long for the abort. Then it goes on without it. */
 const abortWaitMs = 1000
@@ -44,7 +51,10 @@ export class TransactionRunner {
    */
   async run<T> (work: Work<T>, signal: AbortSignal | undefined, isPart = false): Promise<T> {
     if (this.#working.getStore()?.isOpen === true) {
-      throw new RingMQError('INVALID_ARGUMENT', 'a transaction was begun within the work of another one of the same producer, which would wait for itself; send with the one that the work was given')
+      throw new RingMQError(
+        'INVALID_ARGUMENT',
+        'a transaction was begun within the work of another one of the same producer, which would wait for itself; send with the one that the work was given'
+      )
     }
     this.#admission.enter(0, isPart)
     const before = this.#last
@@ -68,7 +78,13 @@ export class TransactionRunner {
     const identity = await unlessAborted(signal, () => (turn.lastRequest = session.identity()))
     const deadline = new AbortController()
     const timer = setTimeout(() => {
-      deadline.abort(new RingMQError('TRANSACTION_TIMEOUT', `the transaction was aborted, as its work took longer than ${this.#transactionMs} ms`, { canRetry: true }))
+      deadline.abort(
+        new RingMQError(
+          'TRANSACTION_TIMEOUT',
+          `the transaction was aborted, as its work took longer than ${this.#transactionMs} ms`,
+          { canRetry: true }
+        )
+      )
     }, this.#transactionMs)
     // After the timeout of a `close` the transaction cannot be committed, and its timer must not keep the process alive.
     const { closed } = this.#router.cluster
@@ -113,4 +129,5 @@ export class TransactionRunner {
   }
 }
 
-const isUnknown = (error: unknown): error is RingMQError => error instanceof RingMQError && error.code === 'OUTCOME_UNKNOWN'
+const isUnknown = (error: unknown): error is RingMQError =>
+  error instanceof RingMQError && error.code === 'OUTCOME_UNKNOWN'

@@ -79,7 +79,12 @@ const requestVersions = {
 const epochErrors: ReadonlySet<string> = new Set(['PRODUCER_FENCED', 'INVALID_PRODUCER_EPOCH'])
 /** What else brokers say when the transaction cannot go on, and the next one can. */
 const lostErrors: ReadonlySet<string> = new Set([
-  ...epochErrors, 'TRANSACTION_ABORTABLE', 'INVALID_TXN_STATE', 'INVALID_PRODUCER_ID_MAPPING', 'OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID'
+  ...epochErrors,
+  'TRANSACTION_ABORTABLE',
+  'INVALID_TXN_STATE',
+  'INVALID_PRODUCER_ID_MAPPING',
+  'OUT_OF_ORDER_SEQUENCE_NUMBER',
+  'UNKNOWN_PRODUCER_ID'
 ])
 
 /** From brokers without transactions. */
@@ -88,7 +93,8 @@ const missingFeatureErrors: ReadonlySet<string> = new Set(['INVALID_REQUEST', 'T
 /** Nobody is told that of a transaction that is committed. */
 const undecidedErrors: ReadonlySet<string> = new Set(['TRANSACTION_ABORTABLE', 'INVALID_TXN_STATE'])
 
-const isOneOf = (codes: ReadonlySet<string>, error: unknown): boolean => error instanceof BrokerError && codes.has(error.code)
+const isOneOf = (codes: ReadonlySet<string>, error: unknown): boolean =>
+  error instanceof BrokerError && codes.has(error.code)
 export const isEpochError = (error: unknown): boolean => isOneOf(epochErrors, error)
 export const produceVersion = ({ version }: TransactionIdentity): number => requestVersions[version].produce
 
@@ -124,10 +130,15 @@ export class TransactionSession {
   async #renew (): Promise<void> {
     let mayCome = false
     try {
-      this.#identity = await retrying(Math.min(this.#cluster.timeoutMs, levelWaitMsMax), async () => await this.#askIdentity().catch(async error => {
-        mayCome = isOneOf(missingFeatureErrors, error) && await this.#supportsTransactions()
-        throw error
-      }), () => mayCome)
+      this.#identity = await retrying(
+        Math.min(this.#cluster.timeoutMs, levelWaitMsMax),
+        async () =>
+          await this.#askIdentity().catch(async error => {
+            mayCome = isOneOf(missingFeatureErrors, error) && await this.#supportsTransactions()
+            throw error
+          }),
+        () => mayCome
+      )
       this.#isDoubtful = false
       this.#confirmedAtMs = systemClock.wallMs()
     } catch (error) {
@@ -140,10 +151,22 @@ export class TransactionSession {
     const { producerId = -1, epoch: producerEpoch = -1 } = this.#identity ?? {}
     return await this.#coordinator.ask(async connection => {
       const { finalizedFeatures } = await connection.ask(apiVersions, 3, software)
-      const isSecond = finalizedFeatures.some(({ name, maxVersionLevel }) => name === versionFeature && maxVersionLevel >= 2)
-      const answer = await connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs, producerId, producerEpoch })
+      const isSecond = finalizedFeatures.some(({ name, maxVersionLevel }) =>
+        name === versionFeature && maxVersionLevel >= 2
+      )
+      const answer = await connection.ask(initProducerId, 4, {
+        transactionalId,
+        transactionTimeoutMs,
+        producerId,
+        producerEpoch
+      })
       check(answer.errorCode)
-      return { producerId: answer.producerId, epoch: answer.producerEpoch, version: isSecond ? 2 : 1, sequences: new Map() }
+      return {
+        producerId: answer.producerId,
+        epoch: answer.producerEpoch,
+        version: isSecond ? 2 : 1,
+        sequences: new Map()
+      }
     })
   }
 
@@ -151,7 +174,9 @@ export class TransactionSession {
   async #supportsTransactions (): Promise<boolean> {
     try {
       const { supportedFeatures } = await (await this.#cluster.any()).ask(apiVersions, 3, software)
-      return supportedFeatures.some(({ name, maxVersion }) => name === levelFeature && maxVersion >= transactionsTopic.level)
+      return supportedFeatures.some(({ name, maxVersion }) =>
+        name === levelFeature && maxVersion >= transactionsTopic.level
+      )
     } catch {
       return false // the refusal tells more than this failure
     }
@@ -160,41 +185,87 @@ export class TransactionSession {
   #explain (error: unknown): unknown {
     const { transactionalId, transactionMs } = this.#options
     if (isEpochError(error)) {
-      this.#fenced = new RingMQError('PRODUCER_FENCED', `another producer with the transactional id ${JSON.stringify(transactionalId)} has started since, and this one cannot go on; ` +
-        'producers that run at the same time need an id each', { cause: error })
+      this.#fenced = new RingMQError(
+        'PRODUCER_FENCED',
+        `another producer with the transactional id ${
+          JSON.stringify(transactionalId)
+        } has started since, and this one cannot go on; ` +
+          'producers that run at the same time need an id each',
+        { cause: error }
+      )
       return this.#fenced
     }
     const code = error instanceof BrokerError ? error.code : undefined
-    if (code === 'INVALID_TRANSACTION_TIMEOUT') return new RingMQError(code, `timeout: the brokers allow no transactions of ${transactionMs} ms; their limit is 15 minutes by default`, { cause: error })
+    if (code === 'INVALID_TRANSACTION_TIMEOUT') {
+      return new RingMQError(
+        code,
+        `timeout: the brokers allow no transactions of ${transactionMs} ms; their limit is 15 minutes by default`,
+        { cause: error }
+      )
+    }
     if (code !== undefined && missingFeatureErrors.has(code)) {
-      return new RingMQError('UNSUPPORTED_VERSION', 'the cluster has no transactions: one of its brokers is of an earlier version or has never started, or `ringmq cluster upgrade` is still to be run', { cause: error })
+      return new RingMQError(
+        'UNSUPPORTED_VERSION',
+        'the cluster has no transactions: one of its brokers is of an earlier version or has never started, or `ringmq cluster upgrade` is still to be run',
+        { cause: error }
+      )
     }
     return error
   }
 
   /** Makes partitions take part, which version 1 needs. */
-  async join ({ producerId, epoch: producerEpoch }: TransactionIdentity, partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }>): Promise<void> {
+  async join (
+    { producerId, epoch: producerEpoch }: TransactionIdentity,
+    partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }>
+  ): Promise<void> {
     const { transactionalId } = this.#options
-    const topics = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([name, same]) => ({ name, partitions: same.map(({ partition }) => partition) }))
+    const topics = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([name, same]) => ({
+      name,
+      partitions: same.map(({ partition }) => partition)
+    }))
     await this.#coordinator.ask(async connection => {
       const answer = await connection.ask(addPartitionsToTxn, 3, { transactionalId, producerId, producerEpoch, topics })
-      const codes = answer.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(code => code !== ErrorCode.NONE)
+      const codes = answer.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(
+        code => code !== ErrorCode.NONE
+      )
       // If one cannot take part the others are not asked.
       check(codes.find(code => code !== ErrorCode.OPERATION_NOT_ATTEMPTED) ?? ErrorCode.NONE)
     })
   }
 
   /** Stores offsets that count once the transaction is committed. */
-  async storeOffsets (identity: TransactionIdentity, { group: groupId, memberId = '', generation = -1, instanceId, topicIds }: OffsetsOwner, offsets: readonly NextOffset[]): Promise<void> {
+  async storeOffsets (
+    identity: TransactionIdentity,
+    { group: groupId, memberId = '', generation = -1, instanceId, topicIds }: OffsetsOwner,
+    offsets: readonly NextOffset[]
+  ): Promise<void> {
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch, version } = identity
     if (version === 1) {
-      await this.#coordinator.ask(async connection => check((await connection.ask(addOffsetsToTxn, 3, { transactionalId, producerId, producerEpoch, groupId })).errorCode))
+      await this.#coordinator.ask(async connection =>
+        check(
+          (await connection.ask(addOffsetsToTxn, 3, { transactionalId, producerId, producerEpoch, groupId })).errorCode
+        )
+      )
     }
     const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
-      name, partitions: same.map(({ partition, offset, metadata = '' }) => ({ index: partition, committedOffset: offset, committedMetadata: metadata }))
+      name,
+      partitions: same.map(({ partition, offset, metadata = '' }) => ({
+        index: partition,
+        committedOffset: offset,
+        committedMetadata: metadata
+      }))
     }))
-    const request = { transactionalId, groupId, producerId, producerEpoch, generationIdOrMemberEpoch: generation, memberId, groupInstanceId: instanceId ?? null, topics }
+    const request = {
+      transactionalId,
+      groupId,
+      producerId,
+      producerEpoch,
+      generationIdOrMemberEpoch: generation,
+      memberId,
+      groupInstanceId: instanceId ?? null,
+      topics
+    }
     let unknownSinceMs: number | undefined
     await new Coordinator(this.#cluster, 'group', groupId).ask(async connection => {
       const answer = await connection.ask(txnOffsetCommit, requestVersions[version].storeOffsets, request)
@@ -211,11 +282,17 @@ export class TransactionSession {
 
   /** @param mayBeNew  what is missing may have been made a moment ago */
   async #checkPartitions (offsets: readonly NextOffset[], mayBeNew: boolean): Promise<void> {
-    const counts = new Map((await this.#cluster.existingTopics(topicsOf(offsets))).map(({ name, partitions }) => [name, partitions.length]))
+    const counts = new Map(
+      (await this.#cluster.existingTopics(topicsOf(offsets))).map(({ name, partitions }) => [name, partitions.length])
+    )
     const missing = offsets.find(({ topic, partition }) => partition >= (counts.get(topic) ?? 0))
     if (missing === undefined) return
     const { topic, partition } = missing
-    throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, counts.has(topic) ? `topic ${topic} has no partition ${partition}` : `there is no topic ${topic}`, mayBeNew)
+    throw new BrokerError(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      counts.has(topic) ? `topic ${topic} has no partition ${partition}` : `there is no topic ${topic}`,
+      mayBeNew
+    )
   }
 
   /**
@@ -240,7 +317,13 @@ export class TransactionSession {
     } catch (error) {
       this.#isDoubtful = true
       if (doubts.count === 0 || isOneOf(undecidedErrors, error)) throw error
-      throw new RingMQError('OUTCOME_UNKNOWN', `the coordinator did not answer: the transaction of ${JSON.stringify(this.transactionalId)} may be committed or not`, { cause: error })
+      throw new RingMQError(
+        'OUTCOME_UNKNOWN',
+        `the coordinator did not answer: the transaction of ${
+          JSON.stringify(this.transactionalId)
+        } may be committed or not`,
+        { cause: error }
+      )
     }
   }
 
@@ -278,7 +361,12 @@ export class TransactionSession {
     const { transactionalId } = this.#options
     const answer = await this.#coordinator.ask(async connection => {
       doubts.count++
-      const answer = await connection.ask(endTxn, requestVersions[version].end, { transactionalId, producerId, producerEpoch, committed })
+      const answer = await connection.ask(endTxn, requestVersions[version].end, {
+        transactionalId,
+        producerId,
+        producerEpoch,
+        committed
+      })
       // A final refusal says that this attempt did nothing.
       if (answer.errorCode !== ErrorCode.NONE && !isRetriable(answer.errorCode)) doubts.count--
       check(answer.errorCode)

@@ -2,7 +2,12 @@
 import { cryptoChance, uuidHex } from '../../base/prng.ts'
 import type { CallOptions } from '../arguments.ts'
 import type { Assignment } from '../consumer/consumer-loop.ts'
-import { checkCall, loopOptions, type TransactionalConsumerOptions, usualRebalanceMs } from '../consumer/consumer-options.ts'
+import {
+  checkCall,
+  loopOptions,
+  type TransactionalConsumerOptions,
+  usualRebalanceMs
+} from '../consumer/consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
@@ -55,13 +60,20 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
         const typed = (raw: typeof messages): unknown => work(this.#deserializer.all(raw), transaction, context)
         await traced(group, typed, router.cluster)(messages)
       }
-      const transactions = runTransactions({ transactionalId: instanceId ?? `${group}-${uuidHex(cryptoChance)}`, transactionMs })
+      const transactions = runTransactions({
+        transactionalId: instanceId ?? `${group}-${uuidHex(cryptoChance)}`,
+        transactionMs
+      })
       const onAssigned = async (assignment: Assignment): Promise<void> => {
         // Ends what a process of the same name has left open: until then nobody is told the group's offsets.
         await transactions.run(() => {}, undefined)
         await this.options.onAssigned?.(assignment)
       }
-      await consume({ ...this.options, onAssigned }, reading => new works.TransactionalWork(reading, size, transactions, handle), signals)
+      await consume(
+        { ...this.options, onAssigned },
+        reading => new works.TransactionalWork(reading, size, transactions, handle),
+        signals
+      )
     })
   }
 }

@@ -32,9 +32,13 @@ export class AnswerQueue {
     this.#countMax = countMax
   }
 
-  get count (): number { return this.#count }
+  get count (): number {
+    return this.#count
+  }
 
-  get isFull (): boolean { return this.#count === this.#countMax }
+  get isFull (): boolean {
+    return this.#count === this.#countMax
+  }
 
   /** Adds a command. @returns its part, by which its answer finds it */
   open (): number {
@@ -45,7 +49,9 @@ export class AnswerQueue {
     return part
   }
 
-  at (part: number): OpenCommand { return this.#commands[part]! }
+  at (part: number): OpenCommand {
+    return this.#commands[part]!
+  }
 
   /** Adds an answer that is known at once. */
   say (answer: Uint8Array): void {

@@ -40,7 +40,9 @@ export class AnswerText {
   #bytes = nothing
   #end = 0
 
-  get size (): number { return this.#end }
+  get size (): number {
+    return this.#end
+  }
 
   bytes (bytes: Uint8Array): this {
     this.#reserve(bytes.length)

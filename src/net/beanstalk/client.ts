@@ -39,13 +39,13 @@ const watchedAtFirst: readonly string[] = [defaultTube]
 /** The connection of the client. */
 export interface ClientLine {
   /** The body of a job follows, see {@link Client.takeBody}. */
-  expectBody (bytes: number): void
+  expectBody(bytes: number): void
   /** A body follows that is not wanted, see {@link Client.takeSkipped}. */
-  skipBody (bytes: number): void
+  skipBody(bytes: number): void
   /** There are answers to send. */
-  dirty (): void
+  dirty(): void
   /** The client wants to leave. */
-  quit (): void
+  quit(): void
 }
 
 export class Client implements JobAsker {
@@ -75,15 +75,23 @@ export class Client implements JobAsker {
     host.tubes.change(defaultTube, 1, 1)
   }
 
-  get hasRoom (): boolean { return !this.#queue.isFull }
-  get openCommands (): number { return this.#queue.count }
+  get hasRoom (): boolean {
+    return !this.#queue.isFull
+  }
+  get openCommands (): number {
+    return this.#queue.count
+  }
   /** What has not been sent. */
-  get text (): AnswerText { return this.#queue.text }
+  get text (): AnswerText {
+    return this.#queue.text
+  }
 
   /** Waits for a job end now, and later ones do not begin. */
   hurry (): void {
     this.#isPatient = false
-    this.#queue.eachOpen(({ name, token }) => { if (isReserve(name)) this.#host.port.tell({ kind: 'end-claim', token }) })
+    this.#queue.eachOpen(({ name, token }) => {
+      if (isReserve(name)) this.#host.port.tell({ kind: 'end-claim', token })
+    })
   }
 
   /**
@@ -96,7 +104,9 @@ export class Client implements JobAsker {
     this.#isPatient = false
     this.#isBlameless = isBlameless
     const claims: number[] = []
-    this.#queue.eachOpen(({ name, token }) => { if (isClaim(name)) claims.push(token) })
+    this.#queue.eachOpen(({ name, token }) => {
+      if (isClaim(name)) claims.push(token)
+    })
     this.#abandon(claims, true)
     this.#abandon(this.#reservations.tokens(), isBlameless)
     const { tubes, metrics: row } = this.#host
@@ -114,31 +124,80 @@ export class Client implements JobAsker {
     const command = readCommand(line)
     if (command === undefined) return this.#say(answers.unknownCommand)
     switch (command.name) {
-      case 'put': return this.#put(command, line)
-      case 'reserve': return line.isOver ? this.#reserve(command, -1) : this.#say(answers.badFormat)
-      case 'reserve-with-timeout': return this.#reserve(command, line.looseInteger(63) ?? 0)
-      case 'delete': return this.#delete(command, line.lastId())
-      case 'release': return this.#giveUp(command, line.id(), line.uint32(), line.lastUint32())
-      case 'bury': return this.#giveUp(command, line.id(), line.lastUint32(), 0)
-      case 'touch': return this.#touch(command, line.lastId())
-      case 'reserve-job': return this.#askById(command, line.lastId(), id => ({ kind: 'claim-job', id, token: this.#host.port.nextToken() }))
-      case 'kick-job': return this.#askById(command, line.lastId(), id => ({ kind: 'finish-job', id, token: 0, to: 'ready', delayMs: 0, priority: -1 }))
-      case 'peek': return this.#askById(command, line.lastId(), id => ({ kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: true }))
-      case 'stats-job': return this.#askById(command, line.lastId(), id => ({ kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: false }))
-      case 'peek-ready': return this.#peek(command, line, 'ready')
-      case 'peek-delayed': return this.#peek(command, line, 'delayed')
-      case 'peek-buried': return this.#peek(command, line, 'buried')
-      case 'kick': return this.#kick(command, line.looseInteger(64) ?? NaN)
-      case 'use': return this.#use(command, line.lastTube())
-      case 'watch': return this.#watch(command, line.lastTube())
-      case 'ignore': return this.#ignore(command, line.lastTube())
-      case 'pause-tube': return this.#pause(command, line)
-      case 'stats-tube': return this.#listTubes(command, line.lastTube())
+      case 'put':
+        return this.#put(command, line)
+      case 'reserve':
+        return line.isOver ? this.#reserve(command, -1) : this.#say(answers.badFormat)
+      case 'reserve-with-timeout':
+        return this.#reserve(command, line.looseInteger(63) ?? 0)
+      case 'delete':
+        return this.#delete(command, line.lastId())
+      case 'release':
+        return this.#giveUp(command, line.id(), line.uint32(), line.lastUint32())
+      case 'bury':
+        return this.#giveUp(command, line.id(), line.lastUint32(), 0)
+      case 'touch':
+        return this.#touch(command, line.lastId())
+      case 'reserve-job':
+        return this.#askById(command, line.lastId(), id => ({
+          kind: 'claim-job',
+          id,
+          token: this.#host.port.nextToken()
+        }))
+      case 'kick-job':
+        return this.#askById(command, line.lastId(), id => ({
+          kind: 'finish-job',
+          id,
+          token: 0,
+          to: 'ready',
+          delayMs: 0,
+          priority: -1
+        }))
+      case 'peek':
+        return this.#askById(command, line.lastId(), id => ({
+          kind: 'find-job',
+          id,
+          tube: '',
+          state: 'ready',
+          limit: 1,
+          withBody: true
+        }))
+      case 'stats-job':
+        return this.#askById(command, line.lastId(), id => ({
+          kind: 'find-job',
+          id,
+          tube: '',
+          state: 'ready',
+          limit: 1,
+          withBody: false
+        }))
+      case 'peek-ready':
+        return this.#peek(command, line, 'ready')
+      case 'peek-delayed':
+        return this.#peek(command, line, 'delayed')
+      case 'peek-buried':
+        return this.#peek(command, line, 'buried')
+      case 'kick':
+        return this.#kick(command, line.looseInteger(64) ?? NaN)
+      case 'use':
+        return this.#use(command, line.lastTube())
+      case 'watch':
+        return this.#watch(command, line.lastTube())
+      case 'ignore':
+        return this.#ignore(command, line.lastTube())
+      case 'pause-tube':
+        return this.#pause(command, line)
+      case 'stats-tube':
+        return this.#listTubes(command, line.lastTube())
       case 'stats':
-      case 'list-tubes': return this.#listTubes(command, line.isOver ? '' : undefined)
-      case 'list-tube-used': return this.#tellOwn(command, line, () => `USING ${this.#used}\r\n`)
-      case 'list-tubes-watched': return this.#tellOwn(command, line, () => yamlAnswer(yamlTubes(this.#watched)))
-      case 'quit': return this.#quit()
+      case 'list-tubes':
+        return this.#listTubes(command, line.isOver ? '' : undefined)
+      case 'list-tube-used':
+        return this.#tellOwn(command, line, () => `USING ${this.#used}\r\n`)
+      case 'list-tubes-watched':
+        return this.#tellOwn(command, line, () => yamlAnswer(yamlTubes(this.#watched)))
+      case 'quit':
+        return this.#quit()
     }
   }
 
@@ -160,7 +219,14 @@ export class Client implements JobAsker {
     }
     const part = this.#open('put')
     this.#queue.at(part).memory = memory
-    const job = { tube: this.#used, priority: this.#priority, delayMs: this.#delayMs, ttrMs: this.#ttrMs, ownId: '', body: memory.subarray(0, size) }
+    const job = {
+      tube: this.#used,
+      priority: this.#priority,
+      delayMs: this.#delayMs,
+      ttrMs: this.#ttrMs,
+      ownId: '',
+      body: memory.subarray(0, size)
+    }
     port.ask(this, part, { kind: 'put-jobs', jobs: [job] }, 0)
   }
 
@@ -207,7 +273,13 @@ export class Client implements JobAsker {
   #claim (part: number, { token, endsMs }: OpenCommand): void {
     const { port } = this.#host
     const waitMs = this.#isPatient ? Math.min(endsMs - port.now, this.#reservations.waitMs(port.now), claimMsMax) : 0
-    const question: JobQuestion = { kind: 'claim-jobs', tubes: this.#watched, limit: 1, token, waitMs: Math.max(0, Math.ceil(waitMs)) }
+    const question: JobQuestion = {
+      kind: 'claim-jobs',
+      tubes: this.#watched,
+      limit: 1,
+      token,
+      waitMs: Math.max(0, Math.ceil(waitMs))
+    }
     port.ask(this, part, question, question.waitMs)
   }
 
@@ -215,7 +287,13 @@ export class Client implements JobAsker {
     if (id === -1) return this.#say(answers.badFormat)
     if (!this.#mayBegin(put | ownDelete)) return false
     const reservation = this.#reservations.get(id)
-    if (!this.#begin(command, reservation === undefined ? other : ownDelete, reservation === undefined ? 0 : put | ownDelete)) return false
+    if (
+      !this.#begin(
+        command,
+        reservation === undefined ? other : ownDelete,
+        reservation === undefined ? 0 : put | ownDelete
+      )
+    ) return false
     if (id === 0) return this.#say(answers.notFound)
     this.#finish(command, id, 'deleted', -1, 0)
     return true
@@ -236,7 +314,14 @@ export class Client implements JobAsker {
     open.id = id
     open.reservation = this.#reservations.get(id)
     this.#reservations.remove(id)
-    this.#host.port.ask(this, part, { kind: 'finish-job', id, token: open.reservation?.token ?? 0, to, delayMs, priority }, 0)
+    this.#host.port.ask(this, part, {
+      kind: 'finish-job',
+      id,
+      token: open.reservation?.token ?? 0,
+      to,
+      delayMs,
+      priority
+    }, 0)
   }
 
   #touch (command: Command, id: number): boolean {
@@ -258,12 +343,14 @@ export class Client implements JobAsker {
 
   #peek (command: Command, line: Line, state: JobState): boolean {
     if (!line.isOver) return this.#say(answers.badFormat)
-    return this.#begin(command, other, 0) && this.#ask(command, { kind: 'find-job', id: 0, tube: this.#used, state, limit: 1, withBody: true })
+    return this.#begin(command, other, 0) &&
+      this.#ask(command, { kind: 'find-job', id: 0, tube: this.#used, state, limit: 1, withBody: true })
   }
 
   #kick (command: Command, limit: number): boolean {
     if (Number.isNaN(limit)) return this.#say(answers.badFormat)
-    return this.#begin(command, other, 0) && this.#ask(command, { kind: 'kick-jobs', tube: this.#used, limit: limit >>> 0 })
+    return this.#begin(command, other, 0) &&
+      this.#ask(command, { kind: 'kick-jobs', tube: this.#used, limit: limit >>> 0 })
   }
 
   #pause (command: Command, line: Line): boolean {
@@ -387,15 +474,27 @@ export class Client implements JobAsker {
     const errorCode = reply === undefined ? ErrorCode.UNKNOWN_SERVER_ERROR : (reply as JobDone).errorCode
     if (errorCode !== ErrorCode.NONE) {
       this.#takeBack(open)
-      this.#answer(part, name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? answers.outOfMemory : answers.internalError)
+      this.#answer(
+        part,
+        name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? answers.outOfMemory : answers.internalError
+      )
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
     } else if (name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
       // Its time was over. beanstalkd deletes it all the same if nobody has it now.
       open.reservation = undefined
-      this.#host.port.ask(this, part, { kind: 'finish-job', id: open.id, token: 0, to: 'deleted', delayMs: 0, priority: -1 }, 0)
+      this.#host.port.ask(this, part, {
+        kind: 'finish-job',
+        id: open.id,
+        token: 0,
+        to: 'deleted',
+        delayMs: 0,
+        priority: -1
+      }, 0)
     } else {
-      if (name === 'touch' && (reply as JobDone).isDone) this.#reservations.extend(open.reservation!, this.#host.port.now)
+      if (name === 'touch' && (reply as JobDone).isDone) {
+        this.#reservations.extend(open.reservation!, this.#host.port.now)
+      }
       writeAnswer(this.#queue.write(part), name, reply!, this.#host)
       this.#close(part)
     }

@@ -39,7 +39,9 @@ const texts: ReadonlyArray<readonly [text: string, name: Command['name']]> = [
 
 /** By the first byte, in the order above. */
 const commands: readonly Command[][] = Array.from({ length: 256 }, () => [])
-for (const [text, name] of texts) commands[text.charCodeAt(0)]!.push({ name, text: Buffer.from(text), index: jobCommands.indexOf(name as JobCommand) })
+for (const [text, name] of texts) {
+  commands[text.charCodeAt(0)]!.push({ name, text: Buffer.from(text), index: jobCommands.indexOf(name as JobCommand) })
+}
 
 /** Returns the command of a line, which then stands behind its text; undefined: there is no such command. */
 export function readCommand (line: Line): Command | undefined {

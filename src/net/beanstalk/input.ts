@@ -27,18 +27,18 @@ export interface InputOwner {
   /** Whether one more command can have an answer. */
   readonly hasRoom: boolean
   /** Handles the line `bytes[start..end)`, which is borrowed. @returns false: not now, offer it again after {@link Input.resume} */
-  takeLine (bytes: Uint8Array, start: number, end: number): boolean
+  takeLine(bytes: Uint8Array, start: number, end: number): boolean
   /** Gets the beginning of a line that is too long, before the rest is skipped. */
-  checkLine (bytes: Uint8Array, start: number, end: number): void
-  takeLongLine (): void
+  checkLine(bytes: Uint8Array, start: number, end: number): void
+  takeLongLine(): void
   /** The body that was asked for has come. `memory`, which is the owner's from now on, goes back to the pool. */
-  takeBody (memory: Uint8Array, size: number, isEnded: boolean): void
+  takeBody(memory: Uint8Array, size: number, isEnded: boolean): void
   /** All that was to be read over has come. */
-  takeSkipped (): void
+  takeSkipped(): void
   /** Everything has been handled that had come: read on. */
-  goOn (): void
+  goOn(): void
   /** There is no memory for what must be kept. Nothing follows. */
-  starved (): void
+  starved(): void
 }
 
 /** What the clients of a thread have sent that must wait, bodies apart. */
@@ -95,10 +95,14 @@ export class Input implements FrameWaiter {
   }
 
   /** Nothing may be read meanwhile. */
-  get waits (): boolean { return this.#waitsForMemory || this.#keptEnd - this.#keptStart >= keptBytesMax }
+  get waits (): boolean {
+    return this.#waitsForMemory || this.#keptEnd - this.#keptStart >= keptBytesMax
+  }
 
   /** Something has come that is not handled. */
-  get isBehind (): boolean { return this.#kept !== undefined || this.#waitsForMemory }
+  get isBehind (): boolean {
+    return this.#kept !== undefined || this.#waitsForMemory
+  }
 
   /** From a line on: `bytes` of a body and its end follow, which {@link InputOwner.takeBody} gets. */
   expectBody (bytes: number): void {

@@ -13,7 +13,7 @@ export interface JobAsker {
    * @param part   the number that the asker gave its question
    * @param reply  borrowed, bytes inside too; undefined: nobody who leads has answered, and nothing is known of what was asked for
    */
-  answered (part: number, reply: Reply | undefined): void
+  answered(part: number, reply: Reply | undefined): void
 }
 
 export interface JobsPort {
@@ -26,11 +26,11 @@ export interface JobsPort {
    * there is one.
    * @param waitMs  how long the leader itself may wait before it answers
    */
-  ask (asker: JobAsker, part: number, question: JobQuestion, waitMs: number): void
+  ask(asker: JobAsker, part: number, question: JobQuestion, waitMs: number): void
   /** Tells the leader, if there is one. The last `use-tubes` is told to later ones too, before they are asked anything. */
-  tell (notice: JobNotice): void
+  tell(notice: JobNotice): void
   /** Returns a token that nobody has used. */
-  nextToken (): number
+  nextToken(): number
   /** Wants {@link JobsServer.flush} at the end of this turn. */
-  turnEnd (): void
+  turnEnd(): void
 }

@@ -39,10 +39,10 @@ export interface JobsServerOptions {
   readonly memoryBytes: number
   readonly process: Pick<ProcessStats, 'id' | 'host'>
   /** Of the process. */
-  uptimeSeconds (): number
-  wallMs (): number
+  uptimeSeconds(): number
+  wallMs(): number
   /** Returns the sum of a metric over all threads. */
-  total (metric: Metric, index?: number): number
+  total(metric: Metric, index?: number): number
 }
 
 export class JobsServer implements SessionHost {
@@ -64,7 +64,10 @@ export class JobsServer implements SessionHost {
   #spare: Session[] = []
   #next = 1
 
-  constructor (options: JobsServerOptions, parts: { port: JobsPort, metrics: MetricRow, logger: Logger, sockets?: ClientSockets }) {
+  constructor (
+    options: JobsServerOptions,
+    parts: { port: JobsPort, metrics: MetricRow, logger: Logger, sockets?: ClientSockets }
+  ) {
     this.port = parts.port
     this.pool = new FramePool(options.memoryBytes)
     this.backlog = new Backlog(backlogShare * options.memoryBytes)
@@ -158,7 +161,9 @@ export class JobsServer implements SessionHost {
     const { total, process, uptimeSeconds } = this.#options
     return {
       ...process,
-      commands: jobCommands.slice(0, shownCommands).map((name, index) => [name, total(metrics.jobCommands, index)] as const),
+      commands: jobCommands.slice(0, shownCommands).map((name, index) =>
+        [name, total(metrics.jobCommands, index)] as const
+      ),
       jobsPut: total(metrics.jobsPut),
       jobBytesMax: this.jobBytesMax,
       connections: total(metrics.jobConnections),

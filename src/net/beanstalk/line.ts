@@ -8,7 +8,9 @@ const uint32Max = 0xffff_ffff
 const tubeBytesMax = 200
 
 const isNameByte = new Uint8Array(256)
-for (const byte of Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-+/;.$_()')) isNameByte[byte] = 1
+for (const byte of Buffer.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-+/;.$_()')) {
+  isNameByte[byte] = 1
+}
 
 export class Line {
   #bytes: Uint8Array = new Uint8Array(0)
@@ -23,10 +25,14 @@ export class Line {
     return this
   }
 
-  get isOver (): boolean { return this.#at === this.#end }
+  get isOver (): boolean {
+    return this.#at === this.#end
+  }
 
   /** The next byte; behind the last one a carriage return. */
-  get next (): number { return this.#bytes[this.#at]! }
+  get next (): number {
+    return this.#bytes[this.#at]!
+  }
 
   get hasZero (): boolean {
     for (let i = this.#at; i < this.#end; i++) if (this.#bytes[i] === 0) return true

@@ -56,7 +56,9 @@ export class Reservations {
     // Most often the bound is far enough away.
     else if (this.#soonestMs - marginMs <= now) {
       this.#soonestMs = Infinity
-      for (const { endsMs } of this.#byId.values()) if (endsMs > now) this.#soonestMs = Math.min(this.#soonestMs, endsMs)
+      for (const { endsMs } of this.#byId.values()) {
+        if (endsMs > now) this.#soonestMs = Math.min(this.#soonestMs, endsMs)
+      }
     }
     return this.#soonestMs - marginMs - now
   }

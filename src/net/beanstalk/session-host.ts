@@ -18,10 +18,10 @@ export interface SessionHost {
   /** The broker stops: it takes no jobs any more. */
   readonly isDraining: boolean
   /** Wall clock, milliseconds. */
-  wallMs (): number
+  wallMs(): number
   /** Of the whole process. */
-  stats (): ProcessStats
+  stats(): ProcessStats
   /** Wants {@link Session.flush} at the end of this turn. Called once before each. */
-  dirty (session: Session): void
-  closed (session: Session): void
+  dirty(session: Session): void
+  closed(session: Session): void
 }

@@ -30,7 +30,9 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.connection = open(this)
   }
 
-  get openCommands (): number { return this.#client.openCommands }
+  get openCommands (): number {
+    return this.#client.openCommands
+  }
 
   /**
    * Gives back what the client has, and ends the connection behind the answers that there are.
@@ -55,9 +57,13 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#input.take(chunk)
   }
 
-  get waits (): boolean { return this.#input.waits }
+  get waits (): boolean {
+    return this.#input.waits
+  }
 
-  get hasRoom (): boolean { return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasRoom }
+  get hasRoom (): boolean {
+    return this.#unsent === 0 && this.#client.text.size < textBytesMax && this.#client.hasRoom
+  }
 
   takeLine (bytes: Uint8Array, start: number, end: number): boolean {
     this.checkLine(bytes, start, end)

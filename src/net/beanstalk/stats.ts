@@ -12,7 +12,8 @@ function yaml (values: Readonly<Record<string, string | number>>): string {
 /** Kafka's protocol allows any text as the name of a tube. One that beanstalkd does not know is quoted, or it could be read as several lines. */
 const yamlName = (tube: string): string => /^[\w+/;.$()][\w+/;.$()-]*$/.test(tube) ? tube : JSON.stringify(tube)
 
-export const yamlTubes = (tubes: readonly string[]): string => '---\n' + tubes.map(tube => `- ${yamlName(tube)}\n`).join('')
+export const yamlTubes = (tubes: readonly string[]): string =>
+  '---\n' + tubes.map(tube => `- ${yamlName(tube)}\n`).join('')
 
 /** @param wallMs  present date */
 export const jobStats = (job: SeenJob, wallMs: number): string => yaml({
@@ -71,7 +72,11 @@ export interface ProcessStats {
 const protocolVersion = '1.12'
 /** Of a beanstalkd without a log of its own. */
 const noLog = {
-  'binlog-oldest-index': 0, 'binlog-current-index': 0, 'binlog-records-migrated': 0, 'binlog-records-written': 0, 'binlog-max-size': 10485760
+  'binlog-oldest-index': 0,
+  'binlog-current-index': 0,
+  'binlog-records-migrated': 0,
+  'binlog-records-written': 0,
+  'binlog-max-size': 10485760
 }
 
 export function serverStats (tubes: readonly TubeCounts[], stats: ProcessStats): string {

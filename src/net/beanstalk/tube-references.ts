@@ -48,6 +48,10 @@ export class TubeReferences {
   tellAgain (): void {
     this.#hasChanged = false
     this.#toldMs = this.#port.now
-    this.#port.tell({ kind: 'use-tubes', from: this.#port.self, tubes: Array.from(this.#counts, ([name, { using, watching }]) => [name, using, watching] as const) })
+    this.#port.tell({
+      kind: 'use-tubes',
+      from: this.#port.self,
+      tubes: Array.from(this.#counts, ([name, { using, watching }]) => [name, using, watching] as const)
+    })
   }
 }

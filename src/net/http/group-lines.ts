@@ -25,7 +25,10 @@ export interface TopicLag {
 export function groupLines ({ groups, omitted }: GroupLags): string {
   let offsets = metricHead('ringmq_consumergroup_current_offset', 'Committed offset of a consumer group')
   let lags = metricHead('ringmq_consumergroup_lag', 'Messages that a consumer group has not read')
-  let sums = metricHead('ringmq_consumergroup_lag_sum', 'Messages that a consumer group has not read, in all its partitions')
+  let sums = metricHead(
+    'ringmq_consumergroup_lag_sum',
+    'Messages that a consumer group has not read, in all its partitions'
+  )
   for (const { groupId, topics } of groups) {
     const group = `consumergroup="${escapedLabel(groupId)}"`
     let sum = 0
@@ -40,6 +43,10 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
     // A sum without some of its partitions would look as if the group had caught up.
     if (!Number.isNaN(sum)) sums += `ringmq_consumergroup_lag_sum{${group}} ${sum}\n`
   }
-  return offsets + lags + sums + metricHead('ringmq_consumergroups_omitted', 'Consumer groups coordinated here that are left out because of metrics.group_partitions') +
+  return offsets + lags + sums +
+    metricHead(
+      'ringmq_consumergroups_omitted',
+      'Consumer groups coordinated here that are left out because of metrics.group_partitions'
+    ) +
     `ringmq_consumergroups_omitted ${omitted}\n`
 }

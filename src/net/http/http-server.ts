@@ -9,9 +9,9 @@ import type { Connection, Receiver } from '../connection.ts'
 
 export interface HttpPages {
   /** Whether this broker serves; the text says why not. */
-  health (): { readonly healthy: boolean, readonly text: object }
-  metrics (): Promise<{ readonly contentType: string, readonly text: string }>
-  clusterStatus (): object
+  health(): { readonly healthy: boolean, readonly text: object }
+  metrics(): Promise<{ readonly contentType: string, readonly text: string }>
+  clusterStatus(): object
 }
 
 export interface HttpLimits {
@@ -71,7 +71,9 @@ export class HttpServer {
         return
       }
       this.#unsentBytes += bytes
-      response.once('close', () => { this.#unsentBytes -= bytes })
+      response.once('close', () => {
+        this.#unsentBytes -= bytes
+      })
       response.writeHead(status, { 'content-type': contentType, 'content-length': bytes, connection: 'close' })
       response.end(text) // an answer to HEAD leaves without it
     }
@@ -118,7 +120,10 @@ class ConnectionStream extends Duplex implements Receiver {
   constructor (connection: Connection, requestMsMax: number) {
     super({ allowHalfOpen: false })
     this.#connection = connection
-    this.#timer = setTimeout(() => connection.destroy(`an HTTP request was not over after ${requestMsMax} ms`), requestMsMax)
+    this.#timer = setTimeout(
+      () => connection.destroy(`an HTTP request was not over after ${requestMsMax} ms`),
+      requestMsMax
+    )
     connection.onClosed = () => this.destroy()
   }
 

@@ -9,7 +9,11 @@ import type { OwnPartitions } from '../cluster-status.ts'
 import { groupLines, type GroupLags } from './group-lines.ts'
 import { type ShownTubes, tubeLines } from './tube-lines.ts'
 
-interface Sample { readonly labels: Record<string, string | number>, readonly value: number, readonly metricName?: string }
+interface Sample {
+  readonly labels: Record<string, string | number>
+  readonly value: number
+  readonly metricName?: string
+}
 
 /** What the page shows besides the counters of the threads. */
 export interface BrokerFacts {
@@ -26,7 +30,10 @@ export interface BrokerFacts {
   readonly tubes: ShownTubes | undefined
 }
 
-export interface MetricsPage { readonly contentType: string, readonly text: string }
+export interface MetricsPage {
+  readonly contentType: string
+  readonly text: string
+}
 
 /**
  * Returns the present numbers: `ringmq_NAME` is the sum over threads; where a metric is kept per thread,
@@ -35,41 +42,97 @@ export interface MetricsPage { readonly contentType: string, readonly text: stri
  *
  * @param apiName  returns the name of the protocol API with this key; keys without a name are shown only if they were counted
  */
-export async function metricsPage (shared: SharedArrayBuffer, apiName: (key: number) => string | undefined, facts: BrokerFacts): Promise<MetricsPage> {
+export async function metricsPage (
+  shared: SharedArrayBuffer,
+  apiName: (key: number) => string | undefined,
+  facts: BrokerFacts
+): Promise<MetricsPage> {
   const { Registry } = await import('prom-client')
   const registry = new Registry()
   const add = (name: string, type: string, help: string, values: readonly Sample[]): void => {
     // The registry prints whatever has a name and `get`; its own classes only count upwards from zero.
-    const metric = { name, type, help, values, aggregator: 'sum', get: async () => ({ name, type, help, values, aggregator: 'sum' }) }
+    const metric = {
+      name,
+      type,
+      help,
+      values,
+      aggregator: 'sum',
+      get: async () => ({ name, type, help, values, aggregator: 'sum' })
+    }
     registry.registerMetric(metric as unknown as Parameters<typeof registry.registerMetric>[0])
   }
   const rows = metricRows(shared)
   for (const metric of metricList) {
     const name = `ringmq_${metric.name}`
-    add(name, metric.kind, metric.help, metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, apiName))
-    if (metric.perThread) add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, rows))
+    add(
+      name,
+      metric.kind,
+      metric.help,
+      metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, apiName)
+    )
+    if (metric.perThread) {
+      add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, rows))
+    }
   }
   const { version, isController, partitions, topics, slots, groups, tubes } = facts
-  add('ringmq_build_info', 'gauge', 'Always 1; the labels say which program this is', [{ labels: { version }, value: 1 }])
-  add('ringmq_active_controller', 'gauge', 'Whether the active controller of the cluster is here', [{ labels: {}, value: Number(isController) }])
-  add('ringmq_leaderless_partitions', 'gauge', 'Partitions held here that nobody leads', [{ labels: {}, value: partitions.leaderless }])
-  add('ringmq_under_replicated_partitions', 'gauge', 'Partitions led here that have fewer replicas in sync than replicas', [{ labels: {}, value: partitions.underReplicated }])
+  add('ringmq_build_info', 'gauge', 'Always 1; the labels say which program this is', [{
+    labels: { version },
+    value: 1
+  }])
+  add('ringmq_active_controller', 'gauge', 'Whether the active controller of the cluster is here', [{
+    labels: {},
+    value: Number(isController)
+  }])
+  add('ringmq_leaderless_partitions', 'gauge', 'Partitions held here that nobody leads', [{
+    labels: {},
+    value: partitions.leaderless
+  }])
+  add(
+    'ringmq_under_replicated_partitions',
+    'gauge',
+    'Partitions led here that have fewer replicas in sync than replicas',
+    [{ labels: {}, value: partitions.underReplicated }]
+  )
   for (const [index, { kind, name, help }] of topicMetricList.entries()) {
-    add(`ringmq_${name}`, kind, help, [...topics].map(([topic, values]) => ({ labels: { topic }, value: values[index]! })))
+    add(
+      `ringmq_${name}`,
+      kind,
+      help,
+      [...topics].map(([topic, values]) => ({ labels: { topic }, value: values[index]! }))
+    )
   }
-  add('ringmq_ordered_slots', 'gauge', 'Slots of message groups that belong to the partition, of 4096 in a topic; shown by the active controller', [...slots].flatMap(([topic, counts]) =>
-    counts.map((value, partition) => ({ labels: { topic, partition }, value }))))
+  add(
+    'ringmq_ordered_slots',
+    'gauge',
+    'Slots of message groups that belong to the partition, of 4096 in a topic; shown by the active controller',
+    [...slots].flatMap(([topic, counts]) => counts.map((value, partition) => ({ labels: { topic, partition }, value })))
+  )
   const { user, system } = process.cpuUsage()
   add('process_cpu_user_seconds_total', 'counter', 'User CPU time of the process', [{ labels: {}, value: user / 1e6 }])
-  add('process_cpu_system_seconds_total', 'counter', 'System CPU time of the process', [{ labels: {}, value: system / 1e6 }])
-  add('process_resident_memory_bytes', 'gauge', 'Resident memory of the process', [{ labels: {}, value: residentBytes() }])
+  add('process_cpu_system_seconds_total', 'counter', 'System CPU time of the process', [{
+    labels: {},
+    value: system / 1e6
+  }])
+  add('process_resident_memory_bytes', 'gauge', 'Resident memory of the process', [{
+    labels: {},
+    value: residentBytes()
+  }])
   add('process_uptime_seconds', 'gauge', 'Time since the process started', [{ labels: {}, value: process.uptime() }])
-  return { contentType: registry.contentType, text: await registry.metrics() + (groups === undefined ? '' : groupLines(groups)) + (tubes === undefined ? '' : tubeLines(tubes)) }
+  return {
+    contentType: registry.contentType,
+    text: await registry.metrics() + (groups === undefined ? '' : groupLines(groups)) +
+      (tubes === undefined ? '' : tubeLines(tubes))
+  }
 }
 
-const sum = (metric: Metric, rows: readonly MetricRow[], index: number): number => rows.reduce((total, row) => total + row.at(metric, index), 0)
+const sum = (metric: Metric, rows: readonly MetricRow[], index: number): number =>
+  rows.reduce((total, row) => total + row.at(metric, index), 0)
 
-function sumSamples (metric: Metric, rows: readonly MetricRow[], apiName: (key: number) => string | undefined): Sample[] {
+function sumSamples (
+  metric: Metric,
+  rows: readonly MetricRow[],
+  apiName: (key: number) => string | undefined
+): Sample[] {
   const { label } = metric
   if (label === undefined) return [{ labels: {}, value: sum(metric, rows, 0) }]
   return label.values.flatMap((text, index) => {
@@ -80,7 +143,10 @@ function sumSamples (metric: Metric, rows: readonly MetricRow[], apiName: (key: 
 }
 
 function threadSamples (metric: Metric, rows: readonly MetricRow[]): Sample[] {
-  return rows.map((row, index) => ({ labels: { thread: index === 0 ? 'main' : String(index - 1) }, value: row.at(metric) }))
+  return rows.map((row, index) => ({
+    labels: { thread: index === 0 ? 'main' : String(index - 1) },
+    value: row.at(metric)
+  }))
 }
 
 function histogramSamples (metric: Metric, name: string, rows: readonly MetricRow[]): Sample[] {

@@ -15,12 +15,25 @@ const tubeMetrics: readonly TubeMetric[] = [
   { name: 'delayed', help: 'Jobs that wait for their time', value: ({ delayed }) => delayed },
   { name: 'reserved', help: 'Jobs that a worker has', value: ({ reserved }) => reserved },
   { name: 'buried', help: 'Jobs that wait until somebody kicks them', value: ({ buried }) => buried },
-  { name: 'oldest_ready_seconds', help: 'How long the job that waits longest for a worker has been ready', value: ({ oldestReadyMs }) => oldestReadyMs / 1000 },
+  {
+    name: 'oldest_ready_seconds',
+    help: 'How long the job that waits longest for a worker has been ready',
+    value: ({ oldestReadyMs }) => oldestReadyMs / 1000
+  },
   { name: 'waiting_workers', help: 'Requests that wait for a job', value: ({ waiting }) => waiting },
-  { name: 'paused', help: 'Whether no job is given out for a while', value: ({ pauseLeftMs }) => pauseLeftMs > 0 ? 1 : 0 },
+  {
+    name: 'paused',
+    help: 'Whether no job is given out for a while',
+    value: ({ pauseLeftMs }) => pauseLeftMs > 0 ? 1 : 0
+  },
   { name: 'put_total', help: 'Jobs put', type: 'counter', value: ({ put }) => put },
   { name: 'deleted_total', help: 'Jobs deleted', type: 'counter', value: ({ deleted }) => deleted },
-  { name: 'timeouts_total', help: 'Reservations that ended because the worker took too long', type: 'counter', value: ({ timeouts }) => timeouts }
+  {
+    name: 'timeouts_total',
+    help: 'Reservations that ended because the worker took too long',
+    type: 'counter',
+    value: ({ timeouts }) => timeouts
+  }
 ]
 
 export interface ShownTubes {
@@ -36,5 +49,7 @@ export function tubeLines ({ tubes, omitted }: ShownTubes): string {
     text += metricHead(`ringmq_tube_${name}`, `${help}, by tube`, type)
     for (const [index, tube] of tubes.entries()) text += `ringmq_tube_${name}${labels[index]!} ${value(tube)}\n`
   }
-  return `${text}${metricHead('ringmq_tubes_omitted', 'Tubes that are left out because of metrics.tubes')}ringmq_tubes_omitted ${omitted}\n`
+  return `${text}${
+    metricHead('ringmq_tubes_omitted', 'Tubes that are left out because of metrics.tubes')
+  }ringmq_tubes_omitted ${omitted}\n`
 }

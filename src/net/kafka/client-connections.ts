@@ -58,10 +58,17 @@ export class ClientConnections {
     this.#host = host
     this.#complaints = new Complaints(parts.logger)
     this.#pool = new FramePool(options.requestMemoryBytes)
-    this.#surplus = new SurplusConnections({ host, countMax: options.surplusMax, metrics: parts.metrics, logger: parts.logger })
+    this.#surplus = new SurplusConnections({
+      host,
+      countMax: options.surplusMax,
+      metrics: parts.metrics,
+      logger: parts.logger
+    })
   }
 
-  get count (): number { return this.#sessions.size }
+  get count (): number {
+    return this.#sessions.size
+  }
 
   /** Requests that are under way. */
   get openExchanges (): number {
@@ -86,7 +93,15 @@ export class ClientConnections {
 
   #open (host: SessionHost, handle: unknown, remote: string): Session {
     const session = new Session(host, this.#writer, owner => new Connection({
-      id: this.#next++, handle, remote, owner, limits: this.#options.limits, shared: this.#shared, pool: this.#pool, joiner: this.#joiner, sockets: this.#parts.sockets
+      id: this.#next++,
+      handle,
+      remote,
+      owner,
+      limits: this.#options.limits,
+      shared: this.#shared,
+      pool: this.#pool,
+      joiner: this.#joiner,
+      sockets: this.#parts.sockets
     }))
     this.#sessions.add(session)
     this.#parts.metrics.add(metrics.connectionsOpened)
@@ -97,7 +112,9 @@ export class ClientConnections {
   /** Returns why a new connection must be refused, or undefined if it is accepted. */
   #refusal (handle: unknown): string | undefined {
     const { connectionsMax, descriptorShortage } = this.#options
-    if (this.#sessions.size - this.#surplus.count >= connectionsMax) return `max_connections is reached: ${connectionsMax} on this thread`
+    if (this.#sessions.size - this.#surplus.count >= connectionsMax) {
+      return `max_connections is reached: ${connectionsMax} on this thread`
+    }
     const { fd } = handle as { readonly fd?: number }
     return fd === undefined ? undefined : descriptorShortage?.(fd)
   }
@@ -131,8 +148,9 @@ export class ClientConnections {
     for (const { connection } of this.#sessions) {
       if (this.#countTraffic(connection) > 0) connection.lastActiveMs = now
       const idleMs = now - connection.lastActiveMs
-      if (connection.midFrame && idleMs > midFrameMsMax) connection.destroy(`nothing came for ${midFrameMsMax} ms in the middle of a request`)
-      else if (connection.isFrameLate(sweepMs)) connection.destroy('its request came too slowly')
+      if (connection.midFrame && idleMs > midFrameMsMax) {
+        connection.destroy(`nothing came for ${midFrameMsMax} ms in the middle of a request`)
+      } else if (connection.isFrameLate(sweepMs)) connection.destroy('its request came too slowly')
       else if (idleMs > this.#options.idleMs) connection.destroy(idleReason)
     }
   }

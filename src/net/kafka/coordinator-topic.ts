@@ -18,7 +18,9 @@ export class CoordinatorTopic {
   }
 
   /** All brokers understand it. */
-  get isKnown (): boolean { return this.#metadata.cluster.featureLevel >= this.#topic.level }
+  get isKnown (): boolean {
+    return this.#metadata.cluster.featureLevel >= this.#topic.level
+  }
 
   get image (): TopicImage | undefined {
     const topic = this.#metadata.byName(this.#topic.name)
@@ -26,7 +28,9 @@ export class CoordinatorTopic {
   }
 
   /** It has to be made before there are coordinators. */
-  get isMissing (): boolean { return this.isKnown && this.image === undefined }
+  get isMissing (): boolean {
+    return this.isKnown && this.image === undefined
+  }
 
   /** The broker that clients are sent to; undefined while there is none. */
   brokerOf (key: string): BrokerImage | undefined {
@@ -36,12 +40,16 @@ export class CoordinatorTopic {
   }
 
   /** Whom to ask here; {@link noActor}: it is certainly another broker. */
-  actorOf (key: string): ActorId { return this.#partitionOf(key)?.actor ?? noActor }
+  actorOf (key: string): ActorId {
+    return this.#partitionOf(key)?.actor ?? noActor
+  }
 
   /** All coordinators here. */
   here (): ActorId[] {
     const { self } = this.#metadata.cluster
-    return this.image?.partitions.filter(({ leader, actor }) => leader === self && actor !== noActor).map(({ actor }) => actor) ?? []
+    return this.image?.partitions.filter(({ leader, actor }) => leader === self && actor !== noActor).map(({ actor }) =>
+      actor
+    ) ?? []
   }
 
   #partitionOf (key: string): PartitionImage | undefined {

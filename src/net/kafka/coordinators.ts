@@ -23,7 +23,9 @@ export class Coordinators {
   }
 
   /** The topic has to be made before there are coordinators. */
-  get isTopicMissing (): boolean { return this.#topic.isMissing }
+  get isTopicMissing (): boolean {
+    return this.#topic.isMissing
+  }
 
   /** Who has all groups in memory; undefined: they are in the log, or nobody runs any. */
   get #holder (): BrokerImage | undefined {

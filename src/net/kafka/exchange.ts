@@ -6,9 +6,9 @@ import type { Session } from './session.ts'
 /** Work behind an exchange that lends memory to the answer, or waits for others before there is one. */
 export interface Work extends Lender {
   /** The client has left before there is an answer: what only waits can stop. */
-  abandoned (): void
+  abandoned(): void
   /** The broker stops: what only waits answers now. */
-  hurry? (): void
+  hurry?(): void
 }
 
 export class Exchange {

@@ -7,7 +7,7 @@ type TimestampPlan = NonNullable<ListedOffset['plan']>
 /** Lent memory. `bytes` stays as it is until `release`, which is called exactly once. */
 export interface ReadLease {
   readonly bytes: Uint8Array
-  release (): void
+  release(): void
 }
 
 export interface FetchReader {
@@ -16,11 +16,23 @@ export interface FetchReader {
    * comes whole if `minOneBatch`. Short of memory it reads less, but never waits for a lease to come back.
    * `done` may be called before this returns.
    */
-  read (directory: string, plan: ReadPlan, bytesMax: number, minOneBatch: boolean, done: (error: Error | undefined, lease: ReadLease | undefined) => void): void
+  read(
+    directory: string,
+    plan: ReadPlan,
+    bytesMax: number,
+    minOneBatch: boolean,
+    done: (error: Error | undefined, lease: ReadLease | undefined) => void
+  ): void
   /** Copies borrowed bytes into memory that may be kept until released; undefined while there is none to spare. */
-  copy (bytes: Uint8Array): ReadLease | undefined
+  copy(bytes: Uint8Array): ReadLease | undefined
   /** Closes what is open of a folder whose partition is gone. */
-  forget (directory: string): void
+  forget(directory: string): void
   /** Searches for the record that the plan describes. `found` is undefined when there is none. */
-  findTimestamp (plan: TimestampPlan, done: (error: unknown, found: { readonly offset: number, readonly timestamp: number, readonly leaderEpoch: number } | undefined) => void): void
+  findTimestamp(
+    plan: TimestampPlan,
+    done: (
+      error: unknown,
+      found: { readonly offset: number, readonly timestamp: number, readonly leaderEpoch: number } | undefined
+    ) => void
+  ): void
 }

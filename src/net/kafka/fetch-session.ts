@@ -81,7 +81,9 @@ export class FetchSession {
     this.epoch = this.epoch === epochMax ? 1 : this.epoch + 1
   }
 
-  targets (): FetchTarget[] { return [...this.#targets.values()] }
+  targets (): FetchTarget[] {
+    return [...this.#targets.values()]
+  }
 
   /** Puts a partition that was given data behind the others, so that a busy one does not starve them. */
   rotate (target: FetchTarget): void {

@@ -28,7 +28,14 @@ export class LeaderQuestions {
     if (leader === 'no-topic') return this.#look(request)
     if (leader === undefined) return this.#answer<Undeliverable>(request, undeliverable(0, 'moved'))
     const { target, question } = addressTo(leader, this.#links, request.question as Question, request.waitMs)
-    this.#context.ask({ answered: (_part, reply) => this.#answer(request, reply) }, 0, target, question, 0, request.waitMs)
+    this.#context.ask(
+      { answered: (_part, reply) => this.#answer(request, reply) },
+      0,
+      target,
+      question,
+      0,
+      request.waitMs
+    )
   }
 
   #find ({ place }: AskLeader): Leader | undefined | 'no-topic' {
@@ -37,7 +44,9 @@ export class LeaderQuestions {
       const topic = metadata.byId(place.topicId)
       return topic === undefined ? 'no-topic' : leaderOf(metadata, topic, place.partition)
     }
-    const index = 'transactions' in place ? place.transactions : groupPartition(place.transactionalId, transactionsTopic.partitions)
+    const index = 'transactions' in place
+      ? place.transactions
+      : groupPartition(place.transactionalId, transactionsTopic.partitions)
     return leaderOf(metadata, metadata.byName(transactionsTopic.name), index)
   }
 
@@ -46,12 +55,20 @@ export class LeaderQuestions {
     const asker = {
       answered: (_part: number, reply: Reply) => {
         const isCurrent = reply.kind === 'metadata-read' && (reply as MetadataRead).errorCode === ErrorCode.NONE
-        if (isCurrent && this.#find(request) === 'no-topic') this.#answer<TopicUnknown>(request, { kind: 'topic-unknown', correlation: 0 })
-        // It is there after all, or nobody knows: who asks again finds out.
+        if (isCurrent && this.#find(request) === 'no-topic') {
+          this.#answer<TopicUnknown>(request, { kind: 'topic-unknown', correlation: 0 })
+        } // It is there after all, or nobody knows: who asks again finds out.
         else this.#answer<Undeliverable>(request, undeliverable(0, 'moved'))
       }
     }
-    this.#context.ask(asker, 0, this.#context.controller, { kind: 'read-metadata', timeoutMs: request.waitMs }, 0, request.waitMs)
+    this.#context.ask(
+      asker,
+      0,
+      this.#context.controller,
+      { kind: 'read-metadata', timeoutMs: request.waitMs },
+      0,
+      request.waitMs
+    )
   }
 
   #answer<R extends Reply> ({ replyTo, correlation }: AskLeader, reply: NoInfer<R>): void {

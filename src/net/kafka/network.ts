@@ -53,30 +53,37 @@ export interface NetworkOptions extends RequestOptions, ConnectionOptions {
 /** The part of the actor system that sockets' callbacks reach: deliveries happen before these return. */
 export interface Runtime {
   readonly now: number
-  tell<M extends Message> (to: ActorId, message: NoInfer<M>): void
-  ask (to: ActorId, message: Request, deadlineMs: number): void
-  forget (asker: ActorId, correlation: number): void
+  tell<M extends Message>(to: ActorId, message: NoInfer<M>): void
+  ask(to: ActorId, message: Request, deadlineMs: number): void
+  forget(asker: ActorId, correlation: number): void
 }
 
 export interface HttpPort {
   /** Serves the connection as HTTP from its first bytes on. */
-  serve (connection: Connection, first: Uint8Array): void
+  serve(connection: Connection, first: Uint8Array): void
 }
 
 /** Clients of this thread that speak another protocol, and share this actor's questions and turns. */
 export interface OtherClients {
   /** A turn ends in which {@link Network.turnEnd} was called. */
-  flush (): void
+  flush(): void
   /** Called every few seconds. */
-  sweep (elapsedMs: number): void
+  sweep(elapsedMs: number): void
   /** The actor ends: their connections too. */
-  end (): void
+  end(): void
 }
 
-interface Sweep extends Message { readonly kind: 'sweep' }
+interface Sweep extends Message {
+  readonly kind: 'sweep'
+}
 /** Never leaves this actor, so it may hold an object. */
-interface NetworkTimer extends Message { readonly kind: 'network-timer', readonly waiter: TimeWaiter }
-interface Resubscribe extends Message { readonly kind: 'resubscribe' }
+interface NetworkTimer extends Message {
+  readonly kind: 'network-timer'
+  readonly waiter: TimeWaiter
+}
+interface Resubscribe extends Message {
+  readonly kind: 'resubscribe'
+}
 const sweep: Sweep = { kind: 'sweep' }
 const resubscribe: Resubscribe = { kind: 'resubscribe' }
 
@@ -109,14 +116,17 @@ export class Network implements Actor, SessionHost, RequestContext {
   /** Sessions that wait for room, first come first; each is here at most once. */
   readonly #roomWaiters: Session[] = []
 
-  constructor (options: NetworkOptions, parts: ConnectionParts & {
-    self: ActorId,
-    life: number,
-    runtime: Runtime,
-    credits: Credits,
-    reader: FetchReader,
-    http: HttpPort
-  }) {
+  constructor (
+    options: NetworkOptions,
+    parts: ConnectionParts & {
+      self: ActorId
+      life: number
+      runtime: Runtime
+      credits: Credits
+      reader: FetchReader
+      http: HttpPort
+    }
+  ) {
     this.options = options
     this.controller = options.controller
     this.coordinators = new Coordinators(this.metadata, options.groups)
@@ -146,17 +156,28 @@ export class Network implements Actor, SessionHost, RequestContext {
         this.#flush()
         this.otherClients?.flush()
         break
-      case 'metadata-changed': this.#changeMetadata(message as MetadataChanged); break
-      case 'metadata-replaced': this.#replaceMetadata(message as MetadataReplaced); break
+      case 'metadata-changed':
+        this.#changeMetadata(message as MetadataChanged)
+        break
+      case 'metadata-replaced':
+        this.#replaceMetadata(message as MetadataReplaced)
+        break
       case 'sweep':
         this.#connections.sweep(now)
         this.otherClients?.sweep(sweepMs)
         this.#out.timer(sweepMs, sweep)
         break
-      case 'resubscribe': this.#subscribe(); break
-      case 'ask-leader': this.#leaderQuestions.ask(message as AskLeader); break
-      case 'network-timer': (message as NetworkTimer).waiter.timeUp(); break
-      default: this.#open.answer(message as Reply)
+      case 'resubscribe':
+        this.#subscribe()
+        break
+      case 'ask-leader':
+        this.#leaderQuestions.ask(message as AskLeader)
+        break
+      case 'network-timer':
+        ;(message as NetworkTimer).waiter.timeUp()
+        break
+      default:
+        this.#open.answer(message as Reply)
     }
   }
 
@@ -193,13 +214,19 @@ export class Network implements Actor, SessionHost, RequestContext {
     else this.#connections.accept(handle, remote, this.#runtime.now, ofThread ? this.options.threads : undefined)
   }
 
-  get connections (): number { return this.#connections.count }
+  get connections (): number {
+    return this.#connections.count
+  }
 
   /** Produce and fetch requests that have come, answered or not: as long as they come, clients work with this broker. */
-  get recordRequests (): number { return this.#recordRequests }
+  get recordRequests (): number {
+    return this.#recordRequests
+  }
 
   /** Requests that are under way, for a broker that waits for them before it stops. */
-  get openExchanges (): number { return this.#connections.openExchanges }
+  get openExchanges (): number {
+    return this.#connections.openExchanges
+  }
 
   /** No further requests: what is under way is answered. */
   quiesce (): void {
@@ -275,7 +302,11 @@ export class Network implements Actor, SessionHost, RequestContext {
     const exchange = new Exchange(session, api, known ? apiVersion : 0, correlationId, this.#runtime.now)
     session.begin(exchange)
     this.#metrics.add(metrics.requests, 1, apiIndex(api.key))
-    exchange.answer({ errorCode: known ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION, apiKeys: offered, ...describeFeatures(this) })
+    exchange.answer({
+      errorCode: known ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
+      apiKeys: offered,
+      ...describeFeatures(this)
+    })
     return true
   }
 
@@ -394,7 +425,9 @@ export class Network implements Actor, SessionHost, RequestContext {
     this.#out.turnEnd()
   }
 
-  get now (): number { return this.#runtime.now }
+  get now (): number {
+    return this.#runtime.now
+  }
 
   #subscribe (): void {
     const asker: Asker = {

@@ -16,7 +16,7 @@ import { Mailbox } from '../../runtime/mailbox.ts'
 /** Whoever asked: gets the answer, or 'undeliverable' when there will be none. */
 export interface Asker {
   /** @param part  the number that the asker gave this request */
-  answered (part: number, reply: Reply): void
+  answered(part: number, reply: Reply): void
 }
 
 const slotBits = 16
@@ -48,10 +48,14 @@ export class OpenRequests {
     this.#settled = settled
   }
 
-  get count (): number { return this.#askers.length - this.#free.count }
+  get count (): number {
+    return this.#askers.length - this.#free.count
+  }
 
   /** Requests that can be opened now. Checked before a client's request is admitted. */
-  get room (): number { return slotsMax - this.count }
+  get room (): number {
+    return slotsMax - this.count
+  }
 
   /**
    * Opens a request and returns its correlation, never 0.

@@ -48,7 +48,7 @@ export interface RequestOptions {
 }
 
 export interface TimeWaiter {
-  timeUp (): void
+  timeUp(): void
 }
 
 export interface RequestContext {
@@ -70,26 +70,26 @@ export interface RequestContext {
    * @param bytes  credit that was taken for it, given back with the answer
    * @returns the question's correlation, for {@link forget}
    */
-  ask (asker: Asker, part: number, target: ActorId, question: Question, bytes: number, deadlineMs: number): number
-  tell<M extends Message> (target: ActorId, message: NoInfer<M>): void
+  ask(asker: Asker, part: number, target: ActorId, question: Question, bytes: number, deadlineMs: number): number
+  tell<M extends Message>(target: ActorId, message: NoInfer<M>): void
   /** The answer to this question is not wanted any more. */
-  forget (correlation: number): void
+  forget(correlation: number): void
 
   /** Takes credit of one actor. @returns false: there is none; the session's connection is resumed when there is */
-  admit (target: ActorId, bytes: number, session: Session): boolean
+  admit(target: ActorId, bytes: number, session: Session): boolean
   /** As {@link admit}, for several at once: takes credit of all of them or of none. */
-  admitAll (wanted: readonly CreditWanted[], session: Session): boolean
+  admitAll(wanted: readonly CreditWanted[], session: Session): boolean
   /** Gives back credit that was taken for a request that was not sent. */
-  giveBack (target: ActorId, bytes: number): void
+  giveBack(target: ActorId, bytes: number): void
 
-  nextFetchSessionId (): number
+  nextFetchSessionId(): number
   /** Tells `waiter` once, after `delayMs`. */
-  onTimer (delayMs: number, waiter: TimeWaiter): TimerId
-  cancelTimer (timer: TimerId): void
+  onTimer(delayMs: number, waiter: TimeWaiter): TimerId
+  cancelTimer(timer: TimerId): void
 
   /** Counts an answer to a client: how long it took. */
-  countLatency (histogram: Metric, exchange: Exchange): void
+  countLatency(histogram: Metric, exchange: Exchange): void
   /** Counts an answer to a client with this error. */
-  countError (errorCode: number): void
-  count (counter: Metric, amount: number): void
+  countError(errorCode: number): void
+  count(counter: Metric, amount: number): void
 }

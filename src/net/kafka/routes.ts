@@ -4,33 +4,70 @@ import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { Exchange } from './exchange.ts'
 import type { RequestContext } from './request-context.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
-import { handleClusterStatus, handleDescribeCluster, handleDescribeQuorum, handleDrainBroker, handleUnregisterBroker } from './requests/cluster.ts'
+import {
+  handleClusterStatus,
+  handleDescribeCluster,
+  handleDescribeQuorum,
+  handleDrainBroker,
+  handleUnregisterBroker
+} from './requests/cluster.ts'
 import { handleDescribeConfigs, handleListConfigResources } from './requests/configs.ts'
-import { handleDelayedCancel, handleDelayedList, handleDelayedQuery, handleDelayedReschedule } from './requests/delayed.ts'
+import {
+  handleDelayedCancel,
+  handleDelayedList,
+  handleDelayedQuery,
+  handleDelayedReschedule
+} from './requests/delayed.ts'
 import { handleUpdateFeatures } from './requests/features.ts'
 import { handleFetch } from './requests/fetch.ts'
 import { handleFindCoordinator } from './requests/find-coordinator.ts'
 import {
-  handleDeleteGroups, handleDescribeGroups, handleHeartbeat, handleJoinGroup, handleLeaveGroup,
-  handleListGroups, handleOffsetCommit, handleOffsetDelete, handleOffsetFetch, handleSyncGroup
+  handleDeleteGroups,
+  handleDescribeGroups,
+  handleHeartbeat,
+  handleJoinGroup,
+  handleLeaveGroup,
+  handleListGroups,
+  handleOffsetCommit,
+  handleOffsetDelete,
+  handleOffsetFetch,
+  handleSyncGroup
 } from './requests/groups.ts'
 import { handleHalfCheck } from './requests/half-check.ts'
 import { handleHalfCommit, handleHalfRollback, handleHalfState } from './requests/halves.ts'
 import { handleJobFind, handleJobFinish, handleJobPut, handleJobReserve, handleJobTubes } from './requests/jobs.ts'
 import { handleDescribeLogDirs } from './requests/log-dirs.ts'
 import { handleDescribeTopicPartitions, handleMetadata } from './requests/metadata.ts'
-import { handleDeleteRecords, handleDescribeProducers, handleListOffsets, handleOffsetForLeaderEpoch } from './requests/offsets.ts'
+import {
+  handleDeleteRecords,
+  handleDescribeProducers,
+  handleListOffsets,
+  handleOffsetForLeaderEpoch
+} from './requests/offsets.ts'
 import { handleOrderedProduce, handleOrderedSlots } from './requests/ordered.ts'
 import { handleDelayedProduce, handleHalfPrepare, handleProduce } from './requests/produce.ts'
-import { handleAlterPartitionReassignments, handleElectLeaders, handleListPartitionReassignments } from './requests/reassignments.ts'
+import {
+  handleAlterPartitionReassignments,
+  handleElectLeaders,
+  handleListPartitionReassignments
+} from './requests/reassignments.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/topics.ts'
 import {
-  handleAddOffsetsToTxn, handleAddPartitionsToTxn, handleDescribeTransactions, handleEndTxn, handleInitProducerId, handleListTransactions
+  handleAddOffsetsToTxn,
+  handleAddPartitionsToTxn,
+  handleDescribeTransactions,
+  handleEndTxn,
+  handleInitProducerId,
+  handleListTransactions
 } from './requests/transactions.ts'
 import { handleTxnOffsetCommit } from './requests/txn-offset-commit.ts'
 import { handleWriteTxnMarkers } from './requests/write-txn-markers.ts'
 
-export type Handler<Name extends ApiName> = (exchange: Exchange, request: RequestOf<Apis[Name]>, context: RequestContext) => boolean
+export type Handler<Name extends ApiName> = (
+  exchange: Exchange,
+  request: RequestOf<Apis[Name]>,
+  context: RequestContext
+) => boolean
 
 /** ApiVersions is answered by the network actor itself: it may come in a version that nobody knows. */
 export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {

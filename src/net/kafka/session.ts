@@ -19,11 +19,11 @@ const softwareWithoutTags = 'platformatic-kafka'
 /** Who serves the requests of all sessions of a thread. */
 export interface SessionHost {
   /** As {@link ConnectionOwner.handleFrame}. */
-  handleFrame (session: Session, bytes: Uint8Array, start: number, end: number): boolean
-  handleHttp (session: Session, first: Uint8Array): void
-  handleClosed (session: Session): void
+  handleFrame(session: Session, bytes: Uint8Array, start: number, end: number): boolean
+  handleHttp(session: Session, first: Uint8Array): void
+  handleClosed(session: Session): void
   /** Wants {@link Session.flush} at the end of this turn. Called once before each. */
-  handleDirty (session: Session): void
+  handleDirty(session: Session): void
 }
 
 export class Session implements ConnectionOwner {
@@ -113,7 +113,9 @@ export class Session implements ConnectionOwner {
     this.#largeAnswer = true
   }
 
-  get openExchanges (): number { return this.#exchanges.count }
+  get openExchanges (): number {
+    return this.#exchanges.count
+  }
 
   /** The broker stops: the request that others wait behind is to wait no longer. */
   hurry (): void {

@@ -31,14 +31,18 @@ export class ThreadAddresses {
 
   /** The threads of all brokers, as far as they have addresses: clients know only those nodes that the newest answer names. */
   nodes ({ live }: MetadataCache): ClientNode[] {
-    return live.flatMap(({ nodeId, host, rack, threadPorts = [] }) => threadPorts.map((port, thread) => ({ nodeId: threadNodeId(nodeId, thread), host, port, rack })))
+    return live.flatMap(({ nodeId, host, rack, threadPorts = [] }) =>
+      threadPorts.map((port, thread) => ({ nodeId: threadNodeId(nodeId, thread), host, port, rack }))
+    )
   }
 
   /** The id under which clients find a partition's leader. Undefined: its thread is not known, or has no address. */
   leaderOf (partition: PartitionImage, metadata: MetadataCache): number | undefined {
     const { leader, actor } = partition
     const thread = leader === metadata.cluster.self && actor !== noActor ? this.#threadOf(actor) : partition.thread
-    return thread === undefined || metadata.broker(leader)?.threadPorts?.[thread] === undefined ? undefined : threadNodeId(leader, thread)
+    return thread === undefined || metadata.broker(leader)?.threadPorts?.[thread] === undefined
+      ? undefined
+      : threadNodeId(leader, thread)
   }
 
   /** Whether the partition's actor runs on this thread. */

@@ -13,14 +13,16 @@ export const foreignQuestionsMax = 32_768
 /** Several for each connection that there may be. */
 export const livesMax = 4096
 
-interface Asked extends Sender { readonly from: MemberId }
+interface Asked extends Sender {
+  readonly from: MemberId
+}
 
 export interface ForeignQuestionsHost {
   readonly kinds: ForeignKinds
   /** Sends an `answer` frame. @returns false: it found no connection or no room, or is too large */
-  answer (to: MemberId, packed: Uint8Array): boolean
+  answer(to: MemberId, packed: Uint8Array): boolean
   /** A message that no partition may get from elsewhere. */
-  refused (from: MemberId, kind: string): void
+  refused(from: MemberId, kind: string): void
 }
 
 export class ForeignQuestions {
@@ -35,7 +37,12 @@ export class ForeignQuestions {
   }
 
   /** @param actor  of the group that is meant; undefined: it is not here */
-  take (from: MemberId, actor: ActorId | undefined, { life, number, thread, waitMs, message }: ForeignMessage, out: Outbox): void {
+  take (
+    from: MemberId,
+    actor: ActorId | undefined,
+    { life, number, thread, waitMs, message }: ForeignMessage,
+    out: Outbox
+  ): void {
     if (!this.#isNew(life, number)) return
     const asked = { from, life, number, thread }
     const { kinds } = this.#host

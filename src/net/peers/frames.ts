@@ -174,7 +174,9 @@ export function beatFrame (version: number, correlation: number, incarnation: nu
 
 /** A frame whose body is MessagePack, or nothing. */
 export function packedFrame (key: number, correlation: number, body: object | undefined): Uint8Array {
-  return frame(key, openingVersion, correlation, writer => { if (body !== undefined) writer.splice(encode(body)) })
+  return frame(key, openingVersion, correlation, writer => {
+    if (body !== undefined) writer.splice(encode(body))
+  })
 }
 
 function frame (key: number, version: number, correlation: number, write: (writer: Writer) => void): Uint8Array {

@@ -10,7 +10,10 @@ const joinMs = 30_000
 const joinsMax = 64
 
 /** `correlation` is the caller's. */
-interface OpenJoin { readonly from: Incoming, readonly correlation: number }
+interface OpenJoin {
+  readonly from: Incoming
+  readonly correlation: number
+}
 
 export class OpenJoins {
   readonly #open = new Map<number, OpenJoin>()
@@ -19,7 +22,10 @@ export class OpenJoins {
   ask (from: Incoming, correlation: number, body: object, controller: ActorId, out: Outbox): void {
     if (this.#open.size >= joinsMax) return from.refuse(correlation, Refusal.full, `${joinsMax} others are joining`)
     // The controller checks what a stranger says.
-    this.#open.set(out.ask<Join>(controller, { kind: 'join', body: body as BrokerRegistration }, joinMs), { from, correlation })
+    this.#open.set(out.ask<Join>(controller, { kind: 'join', body: body as BrokerRegistration }, joinMs), {
+      from,
+      correlation
+    })
   }
 
   /** The controller's answer, whatever it is, goes back as it is but for the correlation, which was ours. */
@@ -28,7 +34,11 @@ export class OpenJoins {
     if (join === undefined) return
     this.#open.delete(reply.correlation)
     if (reply.kind === 'undeliverable') {
-      join.from.refuse(join.correlation, Refusal.unavailable, `the controller does not answer (${(reply as Undeliverable).reason})`)
+      join.from.refuse(
+        join.correlation,
+        Refusal.unavailable,
+        `the controller does not answer (${(reply as Undeliverable).reason})`
+      )
       return
     }
     const { correlation, ...body } = reply

@@ -8,7 +8,14 @@ import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/do
 import { encode } from '../../base/encoding/msgpack.ts'
 import { type Chance, uint53 } from '../../base/prng.ts'
 import type { AskPartition, ForeignKinds, PartitionAnswered, TellPartition } from '../../replica/link-messages.ts'
-import { type Message, type Outbox, type Reply, type Request, undeliverable, type Undeliverable } from '../../runtime/actor.ts'
+import {
+  type Message,
+  type Outbox,
+  type Reply,
+  type Request,
+  undeliverable,
+  type Undeliverable
+} from '../../runtime/actor.ts'
 import { type ForeignMessage, isForeign, waitMsMax } from './partition-frames.ts'
 
 /** Half of what an actor system can have open: each takes a second place there, for the one who asked the links. */
@@ -21,7 +28,7 @@ export interface QuestionsHost {
   readonly chance: Chance
   readonly kinds: ForeignKinds
   /** Sends an `ask` frame. @returns false: it found no connection or no room, or is too large */
-  send (to: MemberId, group: RaftGroupKey, packed: Uint8Array): boolean
+  send(to: MemberId, group: RaftGroupKey, packed: Uint8Array): boolean
 }
 
 interface Open {
@@ -46,17 +53,27 @@ export class OpenQuestions {
     this.#host = host
   }
 
-  get count (): number { return this.#open.size }
+  get count (): number {
+    return this.#open.size
+  }
 
   ask ({ replyTo, correlation, to, group, question, waitMs: wanted }: AskPartition, out: Outbox, now: number): void {
     const waitMs = Math.min(wanted, waitMsMax)
     const packed = this.#pack(question, waitMs)
     const hasRoom = this.#open.size < openQuestionsMax && this.#bytes + packed.length <= openBytesMax
     // This reason says that nobody has got the question.
-    if (!hasRoom || !this.#host.send(to, group, packed)) out.tell<Undeliverable>(replyTo, undeliverable(correlation, 'mailbox-full'))
-    else {
+    if (!hasRoom || !this.#host.send(to, group, packed)) {
+      out.tell<Undeliverable>(replyTo, undeliverable(correlation, 'mailbox-full'))
+    } else {
       this.#bytes += packed.length
-      this.#open.set(this.#number, { replyTo, correlation, kind: question.kind, to, bytes: packed.length, endMs: now + waitMs })
+      this.#open.set(this.#number, {
+        replyTo,
+        correlation,
+        kind: question.kind,
+        to,
+        bytes: packed.length,
+        endMs: now + waitMs
+      })
     }
   }
 
@@ -75,12 +92,16 @@ export class OpenQuestions {
 
   /** What was sent to this member may not have arrived, or its answer will not. */
   lost (member: MemberId, out: Outbox): void {
-    for (const [number, open] of this.#open) if (open.to === member) this.#end(number, open, { kind: 'undeliverable', reason: 'restarting' }, out)
+    for (const [number, open] of this.#open) {
+      if (open.to === member) this.#end(number, open, { kind: 'undeliverable', reason: 'restarting' }, out)
+    }
   }
 
   /** Every second or so. */
   expire (now: number, out: Outbox): void {
-    for (const [number, open] of this.#open) if (open.endMs <= now) this.#end(number, open, { kind: 'undeliverable', reason: 'expired' }, out)
+    for (const [number, open] of this.#open) {
+      if (open.endMs <= now) this.#end(number, open, { kind: 'undeliverable', reason: 'expired' }, out)
+    }
   }
 
   #pack (message: Message, waitMs?: number): Uint8Array {
@@ -88,10 +109,23 @@ export class OpenQuestions {
     while (this.#life === 0) this.#life = uint53(this.#host.chance)
     this.#number++
     const plain: Message & Partial<Request> = { ...message, replyTo: undefined, correlation: undefined }
-    return encode({ life: this.#life, number: this.#number, thread: this.#host.thread, waitMs, message: plain } satisfies ForeignMessage)
+    return encode(
+      {
+        life: this.#life,
+        number: this.#number,
+        thread: this.#host.thread,
+        waitMs,
+        message: plain
+      } satisfies ForeignMessage
+    )
   }
 
-  #end (number: number, { replyTo, correlation, bytes }: Open, reply: Message & { readonly reason?: Undeliverable['reason'] }, out: Outbox): void {
+  #end (
+    number: number,
+    { replyTo, correlation, bytes }: Open,
+    reply: Message & { readonly reason?: Undeliverable['reason'] },
+    out: Outbox
+  ): void {
     this.#open.delete(number)
     this.#bytes -= bytes
     out.tell<Reply>(replyTo, { ...reply, correlation })

@@ -17,7 +17,17 @@ import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import type { FramePool } from '../frame-pool.ts'
-import { FrameKey, helloFrame, Purpose, readHeader, readRefused, readWelcome, Refusal, refusalNames, type Hello } from './frames.ts'
+import {
+  FrameKey,
+  helloFrame,
+  Purpose,
+  readHeader,
+  readRefused,
+  readWelcome,
+  Refusal,
+  refusalNames,
+  type Hello
+} from './frames.ts'
 import { type Chunk, SendQueue, type SendLimits } from './send-queue.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
@@ -35,20 +45,20 @@ export interface OutgoingHost {
   readonly now: number
   readonly pool: FramePool
   readonly sendLimits: SendLimits
-  connect (peer: PeerAddress, handler: FrameHandler): FrameConnection
-  hello (peer: PeerAddress, purpose: Purpose): Hello
+  connect(peer: PeerAddress, handler: FrameHandler): FrameConnection
+  hello(peer: PeerAddress, purpose: Purpose): Hello
   /** Calls `due` after a while, unless it is cancelled. */
-  later (delayMs: number, due: () => void): TimerId
-  cancel (timer: TimerId): void
+  later(delayMs: number, due: () => void): TimerId
+  cancel(timer: TimerId): void
   /** In [0, 1). */
-  chance (): number
-  sent (bytes: number): void
-  dropped (frames: number): void
-  opened (link: Outgoing): void
+  chance(): number
+  sent(bytes: number): void
+  dropped(frames: number): void
+  opened(link: Outgoing): void
   /** Its connection ended, or could not be made. `absent`: nobody who could be this peer is there. Not told of what {@link Outgoing.renew} ends. */
-  lost (link: Outgoing, reason: string, how: { readonly wasOpen: boolean, readonly absent: boolean }): void
+  lost(link: Outgoing, reason: string, how: { readonly wasOpen: boolean, readonly absent: boolean }): void
   /** A frame from the other side of an open connection, from behind its header on. @throws ProtocolError  it is malformed */
-  answered (link: Outgoing, key: number, body: Reader): void
+  answered(link: Outgoing, key: number, body: Reader): void
 }
 
 export class Outgoing {
@@ -63,7 +73,11 @@ export class Outgoing {
   #retry: TimerId | undefined
   #closed = false
 
-  constructor (host: OutgoingHost, peer: PeerAddress, { purpose, chunkBytes }: { purpose: Purpose, chunkBytes: number }) {
+  constructor (
+    host: OutgoingHost,
+    peer: PeerAddress,
+    { purpose, chunkBytes }: { purpose: Purpose, chunkBytes: number }
+  ) {
     this.#host = host
     this.peer = peer
     this.purpose = purpose
@@ -71,10 +85,16 @@ export class Outgoing {
   }
 
   /** Whether it has been welcomed. */
-  get isOpen (): boolean { return this.#attempt?.isOpen === true }
+  get isOpen (): boolean {
+    return this.#attempt?.isOpen === true
+  }
   /** Version that is spoken, while it is open. */
-  get version (): number { return this.#attempt?.version ?? 0 }
-  get openedAt (): number { return this.#attempt?.openedAt ?? 0 }
+  get version (): number {
+    return this.#attempt?.version ?? 0
+  }
+  get openedAt (): number {
+    return this.#attempt?.openedAt ?? 0
+  }
 
   /** Begins an attempt, unless one is under way. */
   connect (): void {
@@ -155,7 +175,9 @@ class Attempt implements FrameHandler {
     this.#host = host
     this.#queue = new SendQueue(host.pool, host.sendLimits, chunkBytes)
     const msMax = openMsMax[link.purpose]
-    this.#deadline = host.later(msMax, () => { if (!this.isOpen) this.#connection.destroy(`not open after ${msMax} ms`) })
+    this.#deadline = host.later(msMax, () => {
+      if (!this.isOpen) this.#connection.destroy(`not open after ${msMax} ms`)
+    })
     this.#connection = host.connect(link.peer, this)
   }
 
@@ -193,7 +215,9 @@ class Attempt implements FrameHandler {
   }
 
   opened (): void {
-    if (!this.#over) this.#helloLeft = this.#connection.write([helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))])
+    if (!this.#over) {
+      this.#helloLeft = this.#connection.write([helloFrame(this.#host.hello(this.#link.peer, this.#link.purpose))])
+    }
   }
 
   frame (bytes: Uint8Array, start: number, end: number): void {
@@ -225,7 +249,9 @@ class Attempt implements FrameHandler {
     if (key !== FrameKey.welcome) throw new ProtocolError(`key ${key} where a welcome was due`)
     const { version, member } = readWelcome(reader)
     const { versionMin, versionMax } = this.#host.hello(this.#link.peer, this.#link.purpose)
-    if (member !== this.#link.peer.member || version < versionMin || version > versionMax) throw new ProtocolError(`welcomed by member ${member} in version ${version}`)
+    if (member !== this.#link.peer.member || version < versionMin || version > versionMax) {
+      throw new ProtocolError(`welcomed by member ${member} in version ${version}`)
+    }
     this.version = version
     this.isOpen = true
     this.openedAt = this.#host.now

@@ -29,9 +29,14 @@ export interface ForeignAnswer extends Sender {
   readonly reply: Message
 }
 
-const isMessage: Guard<Message> = (value): value is Message => typeof (value as Message | null | undefined)?.kind === 'string'
+const isMessage: Guard<Message> = (value): value is Message =>
+  typeof (value as Message | null | undefined)?.kind === 'string'
 const sender = { life: integerOf(1), number: integerOf(1), thread: integerOf(0, 2 ** 15 - 1) }
-const isForeignMessage = objectOf<ForeignMessage>({ ...sender, waitMs: (value): value is number | undefined => value === undefined || isAmount(value), message: isMessage })
+const isForeignMessage = objectOf<ForeignMessage>({
+  ...sender,
+  waitMs: (value): value is number | undefined => value === undefined || isAmount(value),
+  message: isMessage
+})
 const isForeignAnswer = objectOf<ForeignAnswer>({ ...sender, reply: isMessage })
 
 /** @throws ProtocolError  it is malformed; what the message says is not looked at */

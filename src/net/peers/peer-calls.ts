@@ -9,7 +9,17 @@ import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import { Complaints } from '../complaints.ts'
-import { answerBytesMax, FrameKey, headerBytes, openingBytesMax, packedFrame, readHeader, readRefused, Refusal, refusalNames } from './frames.ts'
+import {
+  answerBytesMax,
+  FrameKey,
+  headerBytes,
+  openingBytesMax,
+  packedFrame,
+  readHeader,
+  readRefused,
+  Refusal,
+  refusalNames
+} from './frames.ts'
 import { Reception } from './reception.ts'
 import type { CloseReason, FrameConnection, FrameHandler, Transport } from './transport.ts'
 
@@ -37,26 +47,38 @@ export class PeerCalls {
   /** Asks the cluster, through the member at `to`, for a place in it. @throws as {@link discover}; when the request is too large too */
   async join (to: HostPort, request: object, timeoutMs: number): Promise<unknown> {
     const frame = packedFrame(FrameKey.join, 1, request)
-    if (frame.length > openingBytesMax) throw new Error(`a request of ${frame.length} bytes, at most ${openingBytesMax} are taken`)
+    if (frame.length > openingBytesMax) {
+      throw new Error(`a request of ${frame.length} bytes, at most ${openingBytesMax} are taken`)
+    }
     return await this.#call(to, frame, FrameKey.joined, timeoutMs)
   }
 
   /** Listens for `discover` alone: everything else is refused as not available yet. @throws the system's error when it cannot listen */
-  async answer (at: HostPort, discovered: () => object, sought: (clusterId: string) => void = () => {}): Promise<{ readonly port: number, close: () => Promise<void> }> {
+  async answer (
+    at: HostPort,
+    discovered: () => object,
+    sought: (clusterId: string) => void = () => {}
+  ): Promise<{ readonly port: number, close: () => Promise<void> }> {
     const { transport, scheduler, logger } = this.#options
     const complaints = new Complaints(logger)
-    const reception = new Reception({
-      identity: undefined,
-      get now () { return scheduler.clock.monotonicMs() },
-      discovered,
-      join: (from, correlation) => from.refuse(correlation, Refusal.unavailable, 'this broker belongs to no cluster yet'),
-      welcomed: () => {},
-      sought,
-      received: () => {},
-      counted: () => {},
-      traffic: () => {},
-      complain: (kind, fields, text) => complaints.say(String(kind), scheduler.clock.monotonicMs(), fields, text)
-    }, { connectionsMax, frameBytesMax: openingBytesMax })
+    const reception = new Reception(
+      {
+        identity: undefined,
+        get now () {
+          return scheduler.clock.monotonicMs()
+        },
+        discovered,
+        join: (from, correlation) =>
+          from.refuse(correlation, Refusal.unavailable, 'this broker belongs to no cluster yet'),
+        welcomed: () => {},
+        sought,
+        received: () => {},
+        counted: () => {},
+        traffic: () => {},
+        complain: (kind, fields, text) => complaints.say(String(kind), scheduler.clock.monotonicMs(), fields, text)
+      },
+      { connectionsMax, frameBytesMax: openingBytesMax }
+    )
     const listener = await transport.listen({ ...at, reusePort: false }, connection => reception.accept(connection))
     let stop = scheduler.later(sweepMs, function sweep () {
       reception.sweep()
@@ -75,8 +97,16 @@ export class PeerCalls {
   async #call (to: HostPort, question: Uint8Array, answerKey: number, timeoutMs: number): Promise<unknown> {
     const { transport, scheduler } = this.#options
     return await new Promise((resolve, reject) => {
-      const call: Call = new Call(question, answerKey, resolve, reason => reject(new Error(`${formatAddress(to)}: ${reason}`)))
-      call.begin(handler => transport.connect(to, handler), expired => scheduler.later(timeoutMs, () => expired(`no answer within ${timeoutMs} ms`)))
+      const call: Call = new Call(
+        question,
+        answerKey,
+        resolve,
+        reason => reject(new Error(`${formatAddress(to)}: ${reason}`))
+      )
+      call.begin(
+        handler => transport.connect(to, handler),
+        expired => scheduler.later(timeoutMs, () => expired(`no answer within ${timeoutMs} ms`))
+      )
     })
   }
 }
@@ -91,14 +121,22 @@ class Call implements FrameHandler {
   #cancel!: () => void
   #settled = false
 
-  constructor (question: Uint8Array, answerKey: number, resolve: (answer: unknown) => void, reject: (reason: string) => void) {
+  constructor (
+    question: Uint8Array,
+    answerKey: number,
+    resolve: (answer: unknown) => void,
+    reject: (reason: string) => void
+  ) {
     this.#question = question
     this.#answerKey = answerKey
     this.#resolve = resolve
     this.#reject = reject
   }
 
-  begin (connect: (handler: FrameHandler) => FrameConnection, later: (expired: (reason: string) => void) => () => void): void {
+  begin (
+    connect: (handler: FrameHandler) => FrameConnection,
+    later: (expired: (reason: string) => void) => () => void
+  ): void {
     this.#connection = connect(this)
     this.#connection.frameBytesMax = answerBytesMax
     this.#cancel = later(reason => this.#fail(reason))

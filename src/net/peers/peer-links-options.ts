@@ -55,7 +55,7 @@ export interface PeerLinksOptions {
 /** The part of the actor system that sockets' callbacks reach: deliveries happen before these return. */
 export interface PeerRuntime {
   readonly now: number
-  tell<M extends Message> (to: ActorId, message: NoInfer<M>): void
+  tell<M extends Message>(to: ActorId, message: NoInfer<M>): void
 }
 
 export interface PeerLinksParts {

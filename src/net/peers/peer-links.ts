@@ -14,7 +14,18 @@
  */
 import type { SubscribePeers } from '../../actors/controller/messages.ts'
 import type {
-  AskPartition, ControllerIn, ControllerOut, MemberStatus, PartitionAnswered, PeersChanged, PeersMessage, PeerStatus, RaftGroupsChanged, RaftIn, RaftOut, TellPartition
+  AskPartition,
+  ControllerIn,
+  ControllerOut,
+  MemberStatus,
+  PartitionAnswered,
+  PeersChanged,
+  PeersMessage,
+  PeerStatus,
+  RaftGroupsChanged,
+  RaftIn,
+  RaftOut,
+  TellPartition
 } from '../../replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../base/domain/ids.ts'
@@ -42,9 +53,15 @@ export { peerLimits, type PeerLimits, type PeerLinksOptions, type PeerLinksParts
 const sweepMs = 1000
 const subscribeMs = 250
 
-interface Sweep extends Message { readonly kind: 'sweep' }
-interface BeatDue extends Message { readonly kind: 'beat-due' }
-interface SubscribeAgain extends Message { readonly kind: 'subscribe-again' }
+interface Sweep extends Message {
+  readonly kind: 'sweep'
+}
+interface BeatDue extends Message {
+  readonly kind: 'beat-due'
+}
+interface SubscribeAgain extends Message {
+  readonly kind: 'subscribe-again'
+}
 const sweep: Sweep = { kind: 'sweep' }
 const beatDue: BeatDue = { kind: 'beat-due' }
 const subscribeAgain: SubscribeAgain = { kind: 'subscribe-again' }
@@ -77,25 +94,45 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#frameBytesMax = options.limits.frameBytesMax
     this.#reception = new Reception(this, options.limits)
     this.#complaints = new Complaints(parts.logger)
-    this.#peers = new Peers(options, parts, this.#complaints, status => this.#tellStatus(status), member => this.#questions.lost(member, this.#out!))
+    this.#peers = new Peers(
+      options,
+      parts,
+      this.#complaints,
+      status => this.#tellStatus(status),
+      member => this.#questions.lost(member, this.#out!)
+    )
     const kinds = options.foreignKinds
-    this.#questions = new OpenQuestions({ thread: options.thread, chance: parts.chance, kinds, send: (to, group, packed) => this.#sendPacked(to, FrameKey.ask, packed, group) })
+    this.#questions = new OpenQuestions({
+      thread: options.thread,
+      chance: parts.chance,
+      kinds,
+      send: (to, group, packed) => this.#sendPacked(to, FrameKey.ask, packed, group)
+    })
     this.#foreign = new ForeignQuestions({
       kinds,
       answer: (to, packed) => this.#sendPacked(to, FrameKey.answer, packed),
-      refused: (from, kind) => this.complain(Refusal.malformed, { member: from }, `refused a message for a partition: ${kind.slice(0, 64)} may not come from another broker, or is malformed`)
+      refused: (from, kind) =>
+        this.complain(
+          Refusal.malformed,
+          { member: from },
+          `refused a message for a partition: ${kind.slice(0, 64)} may not come from another broker, or is malformed`
+        )
     })
   }
 
   /** Listens, and returns the actor. @throws the system's error when the port cannot be had */
   static async open (options: PeerLinksOptions, parts: PeerLinksParts): Promise<PeerLinks> {
     const links = new PeerLinks(options, parts)
-    if (options.listen !== undefined) links.#listener = await parts.transport.listen(options.listen, connection => links.#accept(connection))
+    if (options.listen !== undefined) {
+      links.#listener = await parts.transport.listen(options.listen, connection => links.#accept(connection))
+    }
     return links
   }
 
   /** Where it listens; 0: nowhere. */
-  get port (): number { return this.#listener?.port ?? 0 }
+  get port (): number {
+    return this.#listener?.port ?? 0
+  }
 
   started (out: Outbox): void {
     this.#out = out
@@ -107,23 +144,48 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
 
   receive (message: PeersMessage | Message, out: Outbox, now: number): void {
     switch (message.kind) {
-      case 'raft-out': this.#sendRaft(message as RaftOut, out); break
-      case 'turn-end': this.#flush(); break
-      case 'controller-out': this.#sendPacked((message as ControllerOut).to, FrameKey.controller, encode((message as ControllerOut).body)); break
-      case 'ask-partition': this.#questions.ask(message as AskPartition, out, now); break
-      case 'tell-partition': this.#questions.tell(message as TellPartition); break
-      case 'partition-answered': this.#questions.answered(message as PartitionAnswered, out); break
-      case 'raft-groups-changed': this.#changeRaftGroups(message as RaftGroupsChanged, out); break
-      case 'peers-changed': this.#changePeers(message as PeersChanged, out); break
-      case 'peer-status': this.#peers.renew(message as PeerStatus, now); break
+      case 'raft-out':
+        this.#sendRaft(message as RaftOut, out)
+        break
+      case 'turn-end':
+        this.#flush()
+        break
+      case 'controller-out':
+        this.#sendPacked((message as ControllerOut).to, FrameKey.controller, encode((message as ControllerOut).body))
+        break
+      case 'ask-partition':
+        this.#questions.ask(message as AskPartition, out, now)
+        break
+      case 'tell-partition':
+        this.#questions.tell(message as TellPartition)
+        break
+      case 'partition-answered':
+        this.#questions.answered(message as PartitionAnswered, out)
+        break
+      case 'raft-groups-changed':
+        this.#changeRaftGroups(message as RaftGroupsChanged, out)
+        break
+      case 'peers-changed':
+        this.#changePeers(message as PeersChanged, out)
+        break
+      case 'peer-status':
+        this.#peers.renew(message as PeerStatus, now)
+        break
       case 'beat-due':
         out.tick(livenessPace.beatMs, beatDue)
         this.#peers.beat(now)
         break
-      case 'sweep': this.#sweep(out, now); break
-      case 'subscribe-again': this.#subscribe(out); break
-      case 'link-timer': (message as LinkTimer).due(); break
-      default: if (!this.#foreign.answered(message as Reply)) this.#joins.answer(message as Reply)
+      case 'sweep':
+        this.#sweep(out, now)
+        break
+      case 'subscribe-again':
+        this.#subscribe(out)
+        break
+      case 'link-timer':
+        ;(message as LinkTimer).due()
+        break
+      default:
+        if (!this.#foreign.answered(message as Reply)) this.#joins.answer(message as Reply)
     }
   }
 
@@ -171,7 +233,12 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       this.#drop(Drop['no-peer'])
     } else if (bytes - lengthBytes > this.#frameBytesMax) {
       this.#drop(Drop['too-large'])
-      this.#complaints.say('too large', this.now, { member, bytes }, `a message is larger than brokers send each other (${this.#frameBytesMax} bytes): it was dropped, and will be again`)
+      this.#complaints.say(
+        'too large',
+        this.now,
+        { member, bytes },
+        `a message is larger than brokers send each other (${this.#frameBytesMax} bytes): it was dropped, and will be again`
+      )
     } else if (!link.isOpen) {
       this.#drop(Drop.closed)
     } else {
@@ -210,7 +277,9 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#subscribed = true
     this.#peers.change(peers)
     // To a controller that begins anew this is news.
-    for (const { member, up } of this.#peers.statuses()) out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member, up })
+    for (const { member, up } of this.#peers.statuses()) {
+      out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member, up })
+    }
   }
 
   #changeRaftGroups ({ placed, removed }: RaftGroupsChanged, out: Outbox): void {
@@ -231,13 +300,17 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   #tellStatus (status: PeerStatus): void {
     const out = this.#out!
     for (const actor of this.#groups.actors()) out.tell(actor, status)
-    this.#options.links.forEach((links, thread) => { if (thread !== this.#options.thread) out.tell(links, status) })
+    this.#options.links.forEach((links, thread) => {
+      if (thread !== this.#options.thread) out.tell(links, status)
+    })
     out.tell<MemberStatus>(this.#options.controller, { kind: 'member-status', member: status.member, up: status.up })
   }
 
   // ---- what comes in (ReceptionHost)
 
-  get now (): number { return this.#parts.runtime.now }
+  get now (): number {
+    return this.#parts.runtime.now
+  }
 
   #accept (connection: FrameConnection): FrameHandler {
     const handler = this.#reception.accept(connection)
@@ -272,7 +345,9 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     if (end - start < groupKeyBytes) throw new ProtocolError('a Raft message without its group')
     const message = readRaftMessage(bytes, this.#viewOf(bytes), start + groupKeyBytes, end)
     if (message === undefined) throw new ProtocolError('no Raft message, or not a whole one')
-    if (message.from !== from || message.to !== this.identity.member) throw new ProtocolError(`a Raft message from ${message.from} to ${message.to}`)
+    if (message.from !== from || message.to !== this.identity.member) {
+      throw new ProtocolError(`a Raft message from ${message.from} to ${message.to}`)
+    }
     const actor = this.#groups.actorAt(bytes, start)
     if (actor === undefined) this.#drop(Drop['no-group'])
     else this.#parts.runtime.tell<RaftIn>(actor, { kind: 'raft-in', message })
@@ -296,12 +371,16 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   #receiveAnswer (packed: Uint8Array): void {
     const { life, number, thread, reply } = readForeignAnswer(packed)
     const links = this.#options.links[thread]
-    if (links !== undefined) this.#parts.runtime.tell<PartitionAnswered>(links, { kind: 'partition-answered', life, number, reply })
+    if (links !== undefined) {
+      this.#parts.runtime.tell<PartitionAnswered>(links, { kind: 'partition-answered', life, number, reply })
+    }
   }
 
   #viewOf (bytes: Uint8Array): DataView {
     const view = this.#view
-    if (view.buffer === bytes.buffer && view.byteOffset === bytes.byteOffset && view.byteLength === bytes.byteLength) return view
+    if (view.buffer === bytes.buffer && view.byteOffset === bytes.byteOffset && view.byteLength === bytes.byteLength) {
+      return view
+    }
     return (this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength))
   }
 

@@ -29,7 +29,14 @@ const beatChunkBytes = 4 * 1024
 const purposeNames = ['', 'bulk', 'beat'] as const
 
 /** Index of each reason under the label of `peerDropped`. */
-export const Drop = { unsent: 0, closed: 1, lost: 2, 'no-group': 3, 'no-peer': 4, 'too-large': 5 } as const satisfies Record<(typeof peerDropReasons)[number], number>
+export const Drop = {
+  unsent: 0,
+  closed: 1,
+  lost: 2,
+  'no-group': 3,
+  'no-peer': 4,
+  'too-large': 5
+} as const satisfies Record<(typeof peerDropReasons)[number], number>
 
 interface Peer {
   readonly address: PeerAddress
@@ -63,7 +70,13 @@ export class Peers implements OutgoingHost {
    * @param changed  told on the thread that judges, whenever a peer is up or down
    * @param lost     told when a peer is down, or its connection for batches ends: what was sent to it may not arrive
    */
-  constructor (options: PeerLinksOptions, parts: PeerLinksParts, complaints: Complaints, changed: (status: PeerStatus) => void, lost: (member: MemberId) => void) {
+  constructor (
+    options: PeerLinksOptions,
+    parts: PeerLinksParts,
+    complaints: Complaints,
+    changed: (status: PeerStatus) => void,
+    lost: (member: MemberId) => void
+  ) {
     this.#options = options
     this.#parts = parts
     this.#metrics = parts.metrics
@@ -82,7 +95,9 @@ export class Peers implements OutgoingHost {
   }
 
   /** Whether this is the thread that sends beats and judges by them. */
-  get judges (): boolean { return this.#liveness !== undefined }
+  get judges (): boolean {
+    return this.#liveness !== undefined
+  }
 
   /** Where timers go from now on. */
   start (out: Outbox): void {
@@ -107,7 +122,7 @@ export class Peers implements OutgoingHost {
   }
 
   /** Everybody of whom is known whether it is up; nobody on threads that do not judge. */
-  * statuses (): Generator<PeerStatus> {
+  *statuses (): Generator<PeerStatus> {
     for (const member of this.#peers.keys()) {
       const up = this.#liveness?.isUp(member)
       if (up !== undefined) yield { kind: 'peer-status', member, up }
@@ -116,7 +131,9 @@ export class Peers implements OutgoingHost {
 
   /** These are all there are. A link to where a peer still is stays as it is. */
   change (peers: readonly PeerAddress[]): void {
-    const wanted = new Map(peers.filter(({ member }) => member !== this.#options.identity.member).map(address => [address.member, address]))
+    const wanted = new Map(
+      peers.filter(({ member }) => member !== this.#options.identity.member).map(address => [address.member, address])
+    )
     for (const [member, { address, bulk, beat }] of this.#peers) {
       const same = wanted.get(member)
       if (same?.host === address.host && same.port === address.port) continue
@@ -160,7 +177,9 @@ export class Peers implements OutgoingHost {
     for (const [member, peer] of this.#peers) {
       const link = peer.beat!
       const quietMs = Math.min(this.#liveness!.silentMs(member), now - link.openedAt)
-      if (link.isOpen && quietMs > (this.#liveness!.isUp(member) === false ? beatRenewMs : beatHurryMs)) link.renew('no answer to beats')
+      if (link.isOpen && quietMs > (this.#liveness!.isUp(member) === false ? beatRenewMs : beatHurryMs)) {
+        link.renew('no answer to beats')
+      }
       if (!link.isOpen) continue
       const chunk = link.add(beatBytes)
       if (chunk === undefined) continue // it does not take them: silence is judged, not this
@@ -197,7 +216,9 @@ export class Peers implements OutgoingHost {
 
   // ---- for the links
 
-  get now (): number { return this.#parts.runtime.now }
+  get now (): number {
+    return this.#parts.runtime.now
+  }
 
   connect ({ host, port }: PeerAddress, handler: FrameHandler): FrameConnection {
     return this.#parts.transport.connect({ host, port }, handler)
@@ -206,7 +227,15 @@ export class Peers implements OutgoingHost {
   hello ({ member }: PeerAddress, purpose: Purpose): Hello {
     const { clusterId, nodeName, directoryId, member: from } = this.#options.identity
     return {
-      versionMin: protocolRange.min, versionMax: protocolRange.max, clusterId, from, nodeName, directoryId, to: member, purpose, thread: this.#options.thread
+      versionMin: protocolRange.min,
+      versionMax: protocolRange.max,
+      clusterId,
+      from,
+      nodeName,
+      directoryId,
+      to: member,
+      purpose,
+      thread: this.#options.thread
     }
   }
 
@@ -240,7 +269,11 @@ export class Peers implements OutgoingHost {
     this.#count()
     if (purpose === Purpose.beat && absent) this.#liveness?.gone(member)
     if (purpose === Purpose.bulk && wasOpen) this.#lost(member)
-    this.#complaints.say(`link ${member} ${purpose}`, this.now, { member, peer: formatAddress({ host, port }), purpose: purposeNames[purpose] }, `${wasOpen ? 'link to a peer ended' : 'a peer cannot be reached'}: ${reason}`)
+    this.#complaints.say(`link ${member} ${purpose}`, this.now, {
+      member,
+      peer: formatAddress({ host, port }),
+      purpose: purposeNames[purpose]
+    }, `${wasOpen ? 'link to a peer ended' : 'a peer cannot be reached'}: ${reason}`)
   }
 
   answered ({ peer, purpose }: Outgoing, key: number, body: Reader): void {

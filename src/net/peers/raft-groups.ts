@@ -14,7 +14,9 @@ export class RaftGroups {
   readonly #byKey = new Map<RaftGroupKey, Group>()
   readonly #byHash = new Map<number, Group>()
 
-  get size (): number { return this.#byKey.size }
+  get size (): number {
+    return this.#byKey.size
+  }
 
   set (key: RaftGroupKey, actor: ActorId): void {
     const known = this.#byKey.get(key)
@@ -56,7 +58,7 @@ export class RaftGroups {
     return this.#byKey.get(key)?.bytes ?? bytesOf(key)
   }
 
-  * actors (): Generator<ActorId> {
+  *actors (): Generator<ActorId> {
     for (const { actor } of this.#byKey.values()) yield actor
   }
 }

@@ -16,7 +16,19 @@ import { protocolRange } from '../../base/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import {
-  answerBytesMax, beatFrame, FrameKey, headerBytes, packedFrame, Purpose, readHeader, readHello, Refusal, refusalNames, refusedFrame, welcomeFrame, type Hello
+  answerBytesMax,
+  beatFrame,
+  FrameKey,
+  headerBytes,
+  packedFrame,
+  Purpose,
+  readHeader,
+  readHello,
+  Refusal,
+  refusalNames,
+  refusedFrame,
+  welcomeFrame,
+  type Hello
 } from './frames.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
@@ -50,18 +62,18 @@ export interface ReceptionHost {
   /** Monotonic milliseconds of this turn, or of the last one. */
   readonly now: number
   /** The answer to `discover`. */
-  discovered (): object
+  discovered(): object
   /** Asks the controller; its answer goes to {@link Incoming.joined}, or the want of one to {@link Incoming.refuse}. */
-  join (from: Incoming, correlation: number, body: object): void
-  welcomed (from: Incoming): void
+  join(from: Incoming, correlation: number, body: object): void
+  welcomed(from: Incoming): void
   /** A member of that cluster looks here for another one, and this broker belongs to none. */
-  sought? (clusterId: string): void
+  sought?(clusterId: string): void
   /** A frame of a welcomed bulk connection, `bytes[start..end)` from behind its header. @throws ProtocolError  it is malformed */
-  received (from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void
-  counted (connections: number): void
-  traffic (received: number, sent: number): void
+  received(from: MemberId, key: number, bytes: Uint8Array, start: number, end: number): void
+  counted(connections: number): void
+  traffic(received: number, sent: number): void
   /** @param kind  of {@link refusalNames} */
-  complain (kind: number, fields: Readonly<Record<string, unknown>>, text: string): void
+  complain(kind: number, fields: Readonly<Record<string, unknown>>, text: string): void
 }
 
 export class Reception {
@@ -76,7 +88,9 @@ export class Reception {
     this.limits = limits
   }
 
-  get count (): number { return this.#connections.size }
+  get count (): number {
+    return this.#connections.size
+  }
 
   accept (connection: FrameConnection): FrameHandler {
     const incoming = new Incoming(this, connection)
@@ -84,7 +98,9 @@ export class Reception {
     this.host.counted(this.#connections.size)
     if (this.#closing) connection.destroy(stopReason)
     else if (this.#connections.size > 2 * this.limits.connectionsMax) incoming.drop('too many to tell each of them')
-    else if (this.#connections.size > this.limits.connectionsMax) incoming.close(Refusal.full, `${this.limits.connectionsMax} connections of other brokers are open`)
+    else if (this.#connections.size > this.limits.connectionsMax) {
+      incoming.close(Refusal.full, `${this.limits.connectionsMax} connections of other brokers are open`)
+    }
     return incoming
   }
 
@@ -95,7 +111,9 @@ export class Reception {
 
   /** A thread of a peer has one connection of each purpose: the one before was lost, or is about to notice that. */
   welcome (from: Incoming): void {
-    for (const other of this.#connections) if (other !== from && other.isReplacedBy(from)) other.drop('replaced by a newer one')
+    for (const other of this.#connections) {
+      if (other !== from && other.isReplacedBy(from)) other.drop('replaced by a newer one')
+    }
     this.host.welcomed(from)
   }
 
@@ -135,8 +153,12 @@ export class Incoming implements FrameHandler {
     this.#connection = connection
   }
 
-  get remote (): string { return this.#connection.remote }
-  get hello (): Hello | undefined { return this.#hello }
+  get remote (): string {
+    return this.#connection.remote
+  }
+  get hello (): Hello | undefined {
+    return this.#hello
+  }
 
   opened (): void {}
 
@@ -205,8 +227,9 @@ export class Incoming implements FrameHandler {
         this.#ask()
         const body = decodeForeign(bytes.subarray(start + headerBytes, end))
         if (typeof body !== 'object' || body === null) throw new ProtocolError('a join that says nothing')
-        if (host.identity === undefined) this.refuse(correlation, Refusal.unavailable, 'this broker belongs to no cluster yet')
-        else host.join(this, correlation, body)
+        if (host.identity === undefined) {
+          this.refuse(correlation, Refusal.unavailable, 'this broker belongs to no cluster yet')
+        } else host.join(this, correlation, body)
         break
       }
       default:
@@ -215,7 +238,9 @@ export class Incoming implements FrameHandler {
   }
 
   #ask (): void {
-    if (++this.#questions > questionsMax) throw new ProtocolError(`more than ${questionsMax} questions over one connection`)
+    if (++this.#questions > questionsMax) {
+      throw new ProtocolError(`more than ${questionsMax} questions over one connection`)
+    }
     this.#since = undefined
     this.#waitMsMax = askingMsMax
   }
@@ -231,12 +256,28 @@ export class Incoming implements FrameHandler {
     const says = `${hello.nodeName} says hello as member ${hello.from} of cluster ${hello.clusterId}`
     const version = Math.min(hello.versionMax, protocolRange.max)
     if (version < hello.versionMin || version < protocolRange.min) {
-      return this.close(Refusal.version, `${says} in versions ${hello.versionMin} to ${hello.versionMax}; spoken are ${protocolRange.min} to ${protocolRange.max}`, correlation)
+      return this.close(
+        Refusal.version,
+        `${says} in versions ${hello.versionMin} to ${hello.versionMax}; spoken are ${protocolRange.min} to ${protocolRange.max}`,
+        correlation
+      )
     }
-    if (hello.clusterId !== identity.clusterId) return this.close(Refusal.cluster, `${says}; this is cluster ${identity.clusterId}`, correlation)
-    if (hello.to !== identity.member) return this.close(Refusal.member, `${says} to member ${hello.to}; this is member ${identity.member}`, correlation)
-    if (hello.from === identity.member) return this.close(Refusal.member, `${says}, which is this broker: two run with one data folder, or its copy`, correlation)
-    if (hello.from < 1 || (hello.purpose !== Purpose.bulk && hello.purpose !== Purpose.beat)) return this.close(Refusal.malformed, `${says} for purpose ${hello.purpose}`, correlation)
+    if (hello.clusterId !== identity.clusterId) {
+      return this.close(Refusal.cluster, `${says}; this is cluster ${identity.clusterId}`, correlation)
+    }
+    if (hello.to !== identity.member) {
+      return this.close(Refusal.member, `${says} to member ${hello.to}; this is member ${identity.member}`, correlation)
+    }
+    if (hello.from === identity.member) {
+      return this.close(
+        Refusal.member,
+        `${says}, which is this broker: two run with one data folder, or its copy`,
+        correlation
+      )
+    }
+    if (hello.from < 1 || (hello.purpose !== Purpose.bulk && hello.purpose !== Purpose.beat)) {
+      return this.close(Refusal.malformed, `${says} for purpose ${hello.purpose}`, correlation)
+    }
     this.#hello = hello
     this.#version = version
     if (hello.purpose === Purpose.bulk) this.#connection.frameBytesMax = this.#reception.limits.frameBytesMax
@@ -246,7 +287,8 @@ export class Incoming implements FrameHandler {
 
   isReplacedBy ({ hello }: Incoming): boolean {
     const mine = this.#hello
-    return mine !== undefined && hello !== undefined && mine.from === hello.from && mine.purpose === hello.purpose && mine.thread === hello.thread
+    return mine !== undefined && hello !== undefined && mine.from === hello.from && mine.purpose === hello.purpose &&
+      mine.thread === hello.thread
   }
 
   // ---- answers and ends

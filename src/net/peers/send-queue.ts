@@ -55,8 +55,12 @@ export class SendQueue {
     this.#chunkBytes = chunkBytes
   }
 
-  get unsentBytes (): number { return this.#smallBytes + this.#largeBytes }
-  get unsentFrames (): number { return this.#frames }
+  get unsentBytes (): number {
+    return this.#smallBytes + this.#largeBytes
+  }
+  get unsentFrames (): number {
+    return this.#frames
+  }
 
   /**
    * Makes room for one frame of exactly `bytes`, which the caller writes at the end of what it returns: from `filled - bytes` on.
@@ -64,7 +68,11 @@ export class SendQueue {
    */
   add (bytes: number): Chunk | undefined {
     const small = bytes <= smallFrameBytesMax
-    if (small ? this.#smallBytes + bytes > this.#limits.reserveBytes : this.#largeBytes > 0 && this.#largeBytes + bytes > this.#limits.unsentBytesMax) return undefined
+    if (
+      small
+        ? this.#smallBytes + bytes > this.#limits.reserveBytes
+        : this.#largeBytes > 0 && this.#largeBytes + bytes > this.#limits.unsentBytesMax
+    ) return undefined
     const chunk = this.#chunkFor(bytes)
     if (chunk === undefined) return undefined
     chunk.filled += bytes
@@ -123,7 +131,13 @@ export class SendQueue {
       if (filling.filled > 0) this.#full.push(filling)
       else this.#pool.release(filling.bytes)
     }
-    this.#filling = { bytes: memory, view: new DataView(memory.buffer, memory.byteOffset, memory.byteLength), filled: 0, smallBytes: 0, frames: 0 }
+    this.#filling = {
+      bytes: memory,
+      view: new DataView(memory.buffer, memory.byteOffset, memory.byteLength),
+      filled: 0,
+      smallBytes: 0,
+      frames: 0
+    }
     return this.#filling
   }
 

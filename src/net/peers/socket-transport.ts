@@ -42,7 +42,9 @@ export class SocketTransport implements Transport {
   }
 
   /** Memory lent to frames that are not whole, for tests. */
-  get lentBytes (): number { return this.#pool.lentBytes }
+  get lentBytes (): number {
+    return this.#pool.lentBytes
+  }
 
   async listen (at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener> {
     const listener = await Listener.listen({
@@ -81,7 +83,14 @@ class SocketConnection implements FrameConnection, CutterOwner {
   constructor (shared: Uint8Array, pool: FramePool, remote: string, stalledMs: number) {
     this.remote = remote
     this.#stalledMs = stalledMs
-    this.#cutter = new FrameCutter({ shared, pool, owner: this, frameBytesMin: headerBytes, frameBytesMax: openingBytesMax, claimBytesMax: 0 })
+    this.#cutter = new FrameCutter({
+      shared,
+      pool,
+      owner: this,
+      frameBytesMin: headerBytes,
+      frameBytesMax: openingBytesMax,
+      claimBytesMax: 0
+    })
   }
 
   get #onread (): net.OnReadOpts {
@@ -106,14 +115,20 @@ class SocketConnection implements FrameConnection, CutterOwner {
     socket.setNoDelay(true)
     socket.setKeepAlive(true, keepAliveMs)
     // Node counts a part of a write that left as activity.
-    socket.setTimeout(this.#stalledMs, () => { if (socket.writableLength > 0) this.destroy(`nothing was taken for ${this.#stalledMs} ms`) })
+    socket.setTimeout(this.#stalledMs, () => {
+      if (socket.writableLength > 0) this.destroy(`nothing was taken for ${this.#stalledMs} ms`)
+    })
     socket.on('error', (error: NodeJS.ErrnoException) => {
       this.#reason ??= error.code ?? error.message
       this.#refused ||= error.code === 'ECONNREFUSED'
     })
     socket.on('close', () => {
       this.#cutter.close()
-      this.handler.closed({ text: this.#reason ?? 'closed by the other side', refused: this.#refused, malformed: this.#malformed })
+      this.handler.closed({
+        text: this.#reason ?? 'closed by the other side',
+        refused: this.#refused,
+        malformed: this.#malformed
+      })
     })
   }
 
@@ -143,14 +158,18 @@ class SocketConnection implements FrameConnection, CutterOwner {
 
   // ---- what goes out
 
-  get frameBytesMax (): number { return this.#cutter.frameBytesMax }
+  get frameBytesMax (): number {
+    return this.#cutter.frameBytesMax
+  }
   /** A peer that was welcomed gets as much memory as its frames say they need; strangers may say what they like. */
   set frameBytesMax (bytes: number) {
     this.#cutter.frameBytesMax = bytes
     this.#cutter.claimBytesMax = bytes > openingBytesMax ? bytes : 0
   }
 
-  get unsentBytes (): number { return this.#socket.writableLength }
+  get unsentBytes (): number {
+    return this.#socket.writableLength
+  }
 
   write (pieces: readonly Uint8Array[]): boolean {
     const socket = this.#socket
@@ -164,7 +183,9 @@ class SocketConnection implements FrameConnection, CutterOwner {
     }
     if (socket.writableLength === 0) return true
     // The kernel has not taken everything: an empty write behind it tells when it has.
-    socket.write(nothing, error => { if (error == null) this.handler.taken() })
+    socket.write(nothing, error => {
+      if (error == null) this.handler.taken()
+    })
     return false
   }
 

@@ -10,13 +10,13 @@ import type { HostPort } from '../../base/address.ts'
 /** Told what happens on one connection. */
 export interface FrameHandler {
   /** An outgoing connection is there. */
-  opened (): void
+  opened(): void
   /** A whole frame, `bytes[start..end)` without its length. Borrowed: valid until this returns. */
-  frame (bytes: Uint8Array, start: number, end: number): void
+  frame(bytes: Uint8Array, start: number, end: number): void
   /** What one {@link FrameConnection.write} that returned false was given has left, in the order of the writes: its memory is free again. */
-  taken (): void
+  taken(): void
   /** Called once, whoever closed: all memory that was handed over is free again. */
-  closed (why: CloseReason): void
+  closed(why: CloseReason): void
 }
 
 export interface CloseReason {
@@ -38,11 +38,11 @@ export interface FrameConnection {
    * Sends whole frames with their lengths, one behind the other; no frame is in two pieces.
    * @returns true: all has left; false: the pieces must stay as they are until {@link FrameHandler.taken}
    */
-  write (pieces: readonly Uint8Array[]): boolean
+  write(pieces: readonly Uint8Array[]): boolean
   /** Ends the connection when what was written has left; what comes in is not looked at any more. */
-  end (reason: string): void
+  end(reason: string): void
   /** Drops the connection at once. */
-  destroy (reason: string): void
+  destroy(reason: string): void
 }
 
 export interface ListenAt extends HostPort {
@@ -53,11 +53,11 @@ export interface ListenAt extends HostPort {
 export interface TransportListener {
   readonly port: number
   /** Stops accepting, and resolves when the port is free. Connections that were accepted live on. */
-  close (): Promise<void>
+  close(): Promise<void>
 }
 
 export interface Transport {
   /** @throws the system's error, EADDRINUSE among them */
-  listen (at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener>
-  connect (to: HostPort, handler: FrameHandler): FrameConnection
+  listen(at: ListenAt, accept: (connection: FrameConnection) => FrameHandler): Promise<TransportListener>
+  connect(to: HostPort, handler: FrameHandler): FrameConnection
 }

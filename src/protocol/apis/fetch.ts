@@ -7,7 +7,19 @@
  * Versions below 10 must not be given zstd batches.
  */
 import { defineApi } from '../api.ts'
-import { array, byteString, int8, int16, int32, int64, saturatedInt64, string, struct, uuid, zeroUuid } from '../schema.ts'
+import {
+  array,
+  byteString,
+  int8,
+  int16,
+  int32,
+  int64,
+  saturatedInt64,
+  string,
+  struct,
+  uuid,
+  zeroUuid
+} from '../schema.ts'
 
 export const fetch = defineApi({
   key: 1,

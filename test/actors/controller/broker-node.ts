@@ -1,6 +1,11 @@
 /** One broker of a test: its controller, and what stands around it. */
 import { Controller } from '../../../src/actors/controller/controller.ts'
-import type { ClusterImage, MetadataChanged, MetadataReplaced, TopicImage } from '../../../src/actors/controller/messages.ts'
+import type {
+  ClusterImage,
+  MetadataChanged,
+  MetadataReplaced,
+  TopicImage
+} from '../../../src/actors/controller/messages.ts'
 import type { PartitionSpec } from '../../../src/actors/controller/partition-spec.ts'
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
@@ -61,7 +66,13 @@ export class BrokerNode {
   #correlation = 1
   #actorNext = partitionsFrom
 
-  constructor (cluster: Cluster, id: number, nodeId: number, member: number, change: Parameters<typeof registration>[1] = {}) {
+  constructor (
+    cluster: Cluster,
+    id: number,
+    nodeId: number,
+    member: number,
+    change: Parameters<typeof registration>[1] = {}
+  ) {
     this.cluster = cluster
     this.id = id
     this.nodeId = nodeId as NodeId
@@ -83,7 +94,12 @@ export class BrokerNode {
       placer: {
         place: (topicId, specs) => ({
           run: post => {
-            const placed = { kind: 'partitions-placed', topicId, partitions: specs.map(({ partition }) => partition), actors: specs.map(spec => this.#place(spec)) } as Message
+            const placed = {
+              kind: 'partitions-placed',
+              topicId,
+              partitions: specs.map(({ partition }) => partition),
+              actors: specs.map(spec => this.#place(spec))
+            } as Message
             if (this.unheard === undefined) post(placed)
             else this.unheard.push(() => post(placed))
           }
@@ -118,7 +134,9 @@ export class BrokerNode {
       partitionsMax: 1000,
       timing,
       usedBytes: () => this.usedBytes,
-      note: (_fields, text) => { this.notes.push(text) }
+      note: (_fields, text) => {
+        this.notes.push(text)
+      }
     }
     const controller = new Controller(options)
     this.kit = new ActorKit(controller as never, { self: controllerId, now: cluster.now })
@@ -128,7 +146,9 @@ export class BrokerNode {
     this.feed({ kind: 'subscribe-peers', actor: linksId })
   }
 
-  get controller (): Controller { return this.kit.actor as unknown as Controller }
+  get controller (): Controller {
+    return this.kit.actor as unknown as Controller
+  }
 
   feed (message: AnyMessage): void {
     if (!this.up) return
@@ -145,14 +165,22 @@ export class BrokerNode {
 
   /** Over connections of its own to whoever is at these addresses: they need not know where this one is. */
   #askToJoin (hosts: readonly string[], done: (answer: AnyMessage) => void): void {
-    const asked = this.cluster.nodes.filter(node => node !== this && node.up && [...this.endpoints, ...hosts].includes(node.raftHost))
+    const asked = this.cluster.nodes.filter(node =>
+      node !== this && node.up && [...this.endpoints, ...hosts].includes(node.raftHost)
+    )
     const answers: AnyMessage[] = []
     const hear = (answer: AnyMessage): void => {
       answers.push(answer)
       if (answers.length < asked.length) return
       const joined = answers.find(({ errorCode, member }) => errorCode === ErrorCode.NONE && member === this.member)
       const refused = answers.find(({ errorCode }) => errorCode === ErrorCode.DUPLICATE_RESOURCE)
-      this.cluster.later(() => done({ kind: 'join-asked', peers: joined?.peers ?? [], refusal: joined === undefined ? refused?.errorMessage : undefined }))
+      this.cluster.later(() =>
+        done({
+          kind: 'join-asked',
+          peers: joined?.peers ?? [],
+          refusal: joined === undefined ? refused?.errorMessage : undefined
+        })
+      )
     }
     if (asked.length === 0) this.cluster.later(() => done({ kind: 'join-asked', peers: [], refusal: undefined }))
     for (const node of asked) {
@@ -169,7 +197,9 @@ export class BrokerNode {
     return this.peers.some(peer => peer.member === member && peer.host === raftHost)
   }
 
-  get raftHost (): string { return registration(this.id, this.change).raftHost }
+  get raftHost (): string {
+    return registration(this.id, this.change).raftHost
+  }
 
   answer (correlation: number): AnyMessage | undefined {
     return this.answers.find(answer => answer.correlation === correlation)
@@ -185,14 +215,24 @@ export class BrokerNode {
     for (const { to, message } of out.told) this.#deliver(to, message as AnyMessage)
     const { kit } = this
     // What an earlier life had begun is not told to this one.
-    for (const effect of out.effects) effect.run(message => this.cluster.later(() => { if (kit === this.kit) this.feed(message as AnyMessage) }))
+    for (const effect of out.effects) {
+      effect.run(message =>
+        this.cluster.later(() => {
+          if (kit === this.kit) this.feed(message as AnyMessage)
+        })
+      )
+    }
     if (out.turnEndAsked) this.cluster.turnEnd(this)
   }
 
   #deliver (to: ActorId, message: AnyMessage): void {
     switch (to) {
-      case edgeId: this.#show(message); break
-      case linksId: this.#link(message); break
+      case edgeId:
+        this.#show(message)
+        break
+      case linksId:
+        this.#link(message)
+        break
       case groupsId:
         if (message.kind === 'hand-over-groups') this.handovers.push(message)
         else this.forgotten.push(message.id)
@@ -201,7 +241,8 @@ export class BrokerNode {
         this.answers.push(message)
         this.#waiting.get(message.correlation)?.(message)
         break
-      default: this.#tellPartition(to, message)
+      default:
+        this.#tellPartition(to, message)
     }
   }
 
@@ -210,19 +251,24 @@ export class BrokerNode {
     if (kind === 'metadata-replaced') this.topics.clear()
     const change = message as unknown as MetadataReplaced | MetadataChanged
     for (const topic of change.topics) this.topics.set(topic.id, topic)
-    if (change.kind === 'metadata-changed') for (const id of change.deleted) this.topics.delete(id)
+    if (change.kind === 'metadata-changed') { for (const id of change.deleted) this.topics.delete(id) }
     if (change.cluster !== null) this.image = change.cluster
   }
 
   #link (message: AnyMessage): void {
     switch (message.kind) {
-      case 'peers-changed': this.peers = message.peers; break
+      case 'peers-changed':
+        this.peers = message.peers
+        break
       case 'raft-groups-changed':
         for (const group of message.removed) this.groups.delete(group)
         for (const { group, actor } of message.placed) this.groups.set(group, actor)
         break
-      case 'controller-out': this.cluster.carry(this, message.to, message.body); break
-      default: throw new Error(`links do not know ${message.kind}`)
+      case 'controller-out':
+        this.cluster.carry(this, message.to, message.body)
+        break
+      default:
+        throw new Error(`links do not know ${message.kind}`)
     }
   }
 
@@ -236,7 +282,9 @@ export class BrokerNode {
   }
 
   #stop (topicId: TopicId, partition: PartitionIndex): void {
-    for (const [actor, { group }] of this.partitions) if (group.topicId === topicId && group.partition === partition) this.partitions.delete(actor)
+    for (const [actor, { group }] of this.partitions) {
+      if (group.topicId === topicId && group.partition === partition) this.partitions.delete(actor)
+    }
   }
 
   #remove (topicId: TopicId, partition: PartitionIndex): void {
@@ -252,18 +300,31 @@ export class BrokerNode {
     const partition = this.partitions.get(actor)
     if (partition === undefined) return
     switch (message.kind) {
-      case 'announce-leader': this.cluster.later(() => this.cluster.groups.announce(partition.group)); break
+      case 'announce-leader':
+        this.cluster.later(() => this.cluster.groups.announce(partition.group))
+        break
       case 'partition-assigned':
         if (message.generation <= partition.generation) break
         partition.generation = message.generation
         partition.voters = message.voters
-        if (partition.group.leader === this.member) this.cluster.later(() => this.cluster.groups.announce(partition.group))
+        if (partition.group.leader === this.member) {
+          this.cluster.later(() => this.cluster.groups.announce(partition.group))
+        }
         break
-      case 'forget-topic': this.forgotten.push(`${message.id} in ${partition.group.partition}`); break
-      case 'partition-configured': partition.config = message.config; break
-      case 'transfer-leader': if (partition.group.leader === this.member) partition.group.transferTo = message.to; break
-      case 'take-lead': if (partition.group.term === message.term) partition.group.transferTo = this.member; break
-      default: throw new Error(`a partition does not know ${message.kind}`)
+      case 'forget-topic':
+        this.forgotten.push(`${message.id} in ${partition.group.partition}`)
+        break
+      case 'partition-configured':
+        partition.config = message.config
+        break
+      case 'transfer-leader':
+        if (partition.group.leader === this.member) partition.group.transferTo = message.to
+        break
+      case 'take-lead':
+        if (partition.group.term === message.term) partition.group.transferTo = this.member
+        break
+      default:
+        throw new Error(`a partition does not know ${message.kind}`)
     }
   }
 }

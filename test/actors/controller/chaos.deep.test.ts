@@ -7,7 +7,12 @@ import { registration } from './records.ts'
 
 t.setTimeout(600_000)
 
-interface Asked { readonly node: BrokerNode, readonly life: unknown, readonly correlation: number, readonly kind: string }
+interface Asked {
+  readonly node: BrokerNode
+  readonly life: unknown
+  readonly correlation: number
+  readonly kind: string
+}
 
 class Story {
   readonly cluster: Cluster
@@ -18,15 +23,22 @@ class Story {
 
   constructor (seed: number) {
     this.#chance = seededChance(seed)
-    this.cluster = Cluster.ready({ seed, compaction: seed % 2 === 0 ? { changesMax: 4, overhead: 3 } : { changesMax: 1000, overhead: 1000 } })
+    this.cluster = Cluster.ready({
+      seed,
+      compaction: seed % 2 === 0 ? { changesMax: 4, overhead: 3 } : { changesMax: 1000, overhead: 1000 }
+    })
     const { nodeId, member } = this.#answerOf(this.#ask(this.cluster.node(1), { kind: 'join', body: registration(4) }))
     this.cluster.add(4, nodeId, member)
     this.cluster.advance(3000)
     this.cluster.carries = () => this.#chance.next() > 0.1
   }
 
-  #below (count: number): number { return Math.floor(this.#chance.next() * count) }
-  #pick<T> (items: readonly T[]): T { return items[this.#below(items.length)]! }
+  #below (count: number): number {
+    return Math.floor(this.#chance.next() * count)
+  }
+  #pick<T> (items: readonly T[]): T {
+    return items[this.#below(items.length)]!
+  }
 
   #ask (node: BrokerNode, request: Record<string, unknown>): Asked {
     const asked = { node, life: node.kit, correlation: node.ask(request), kind: String(request.kind) }
@@ -35,10 +47,13 @@ class Story {
     return asked
   }
 
-  #answerOf ({ node, correlation }: Asked): AnyMessage { return node.answer(correlation)! }
+  #answerOf ({ node, correlation }: Asked): AnyMessage {
+    return node.answer(correlation)!
+  }
 
   #names (): string[] {
-    return [...new Set(this.cluster.nodes.flatMap(({ topics }) => [...topics.values()].map(({ name }) => name)))].toSorted()
+    return [...new Set(this.cluster.nodes.flatMap(({ topics }) => [...topics.values()].map(({ name }) => name)))]
+      .toSorted()
   }
 
   #some (): number[] {
@@ -58,17 +73,50 @@ class Story {
       case 0:
       case 1:
       case 2:
-        this.#ask(node, { kind: 'create-topics', topics: [{ name: `t${this.#topicNext++}`, partitions: 1 + this.#below(4), replicas: 1 + this.#below(3), config: {} }], validateOnly: false, timeoutMs })
+        this.#ask(node, {
+          kind: 'create-topics',
+          topics: [{
+            name: `t${this.#topicNext++}`,
+            partitions: 1 + this.#below(4),
+            replicas: 1 + this.#below(3),
+            config: {}
+          }],
+          validateOnly: false,
+          timeoutMs
+        })
         break
-      case 3: this.#ask(node, { kind: 'delete-topics', topics: [{ name: topic, id: null }] }); break
-      case 4: this.#ask(node, { kind: 'create-partitions', topics: [{ name: topic, count: 2 + this.#below(4), assignments: null }], validateOnly: false, timeoutMs }); break
+      case 3:
+        this.#ask(node, { kind: 'delete-topics', topics: [{ name: topic, id: null }] })
+        break
+      case 4:
+        this.#ask(node, {
+          kind: 'create-partitions',
+          topics: [{ name: topic, count: 2 + this.#below(4), assignments: null }],
+          validateOnly: false,
+          timeoutMs
+        })
+        break
       case 5:
       case 6:
-        this.#ask(node, { kind: 'alter-reassignments', partitions: [{ topic, partition: this.#below(3), replicas: this.#chance.next() < 0.2 ? null : this.#some() }], allowReplicationFactorChange: true })
+        this.#ask(node, {
+          kind: 'alter-reassignments',
+          partitions: [{ topic, partition: this.#below(3), replicas: this.#chance.next() < 0.2 ? null : this.#some() }],
+          allowReplicationFactorChange: true
+        })
         break
-      case 7: this.#ask(node, { kind: 'transfer-leaders', partitions: [{ topic, partition: this.#below(3), to: -1 }], timeoutMs }); break
-      case 8: this.#ask(node, { kind: 'allocate-producer-id' }); break
-      case 9: this.#ask(node, { kind: 'drain-broker', nodeId: 1 + this.#below(4), drain: this.#chance.next() < 0.3 }); break
+      case 7:
+        this.#ask(node, {
+          kind: 'transfer-leaders',
+          partitions: [{ topic, partition: this.#below(3), to: -1 }],
+          timeoutMs
+        })
+        break
+      case 8:
+        this.#ask(node, { kind: 'allocate-producer-id' })
+        break
+      case 9:
+        this.#ask(node, { kind: 'drain-broker', nodeId: 1 + this.#below(4), drain: this.#chance.next() < 0.3 })
+        break
       case 10:
         if (up.length > 2) cluster.stop(node.id)
         break
@@ -78,7 +126,9 @@ class Story {
         break
       }
       case 12:
-      case 13: this.elect(); break
+      case 13:
+        this.elect()
+        break
       case 14:
         cluster.replicates = !cluster.replicates
         if (cluster.replicates) cluster.settle()
@@ -88,7 +138,8 @@ class Story {
         for (const group of cluster.groups.all()) if (this.#chance.next() < 0.3) group.frozen = !group.frozen
         cluster.settle()
         break
-      default: cluster.advance(this.#below(4000))
+      default:
+        cluster.advance(this.#below(4000))
     }
   }
 
@@ -105,7 +156,12 @@ class Story {
     cluster.replicates = true
     this.elect()
     for (let i = 0; i < 10; i++) {
-      this.#ask(cluster.leader ?? cluster.node(1), { kind: 'create-topics', topics: [{ name: `t${this.#topicNext++}`, partitions: 1, replicas: 1, config: {} }], validateOnly: false, timeoutMs: 0 })
+      this.#ask(cluster.leader ?? cluster.node(1), {
+        kind: 'create-topics',
+        topics: [{ name: `t${this.#topicNext++}`, partitions: 1, replicas: 1, config: {} }],
+        validateOnly: false,
+        timeoutMs: 0
+      })
       cluster.advance(1100)
     }
   }
@@ -127,7 +183,9 @@ class Story {
 
 /** What a broker's image says, a line for each topic and one for the cluster; which actors run here is its own affair. */
 function sees (node: BrokerNode): string[] {
-  const topics = [...node.topics.values()].map(topic => JSON.stringify({ ...topic, partitions: topic.partitions.map(partition => ({ ...partition, actor: 0 })) }))
+  const topics = [...node.topics.values()].map(topic =>
+    JSON.stringify({ ...topic, partitions: topic.partitions.map(partition => ({ ...partition, actor: 0 })) })
+  )
   return [...topics.toSorted(), JSON.stringify({ ...node.image, self: 0 })]
 }
 
@@ -136,7 +194,9 @@ function problemOf ({ cluster, asked }: Story): string | undefined {
   for (const other of others) {
     const [here, there] = [sees(first!), sees(other)]
     const index = here.findIndex((line, index) => line !== there[index])
-    if (index >= 0 || here.length !== there.length) return `broker ${other.id} sees another cluster than broker ${first!.id}:\n${there[index]}\n${here[index]}`
+    if (index >= 0 || here.length !== there.length) {
+      return `broker ${other.id} sees another cluster than broker ${first!.id}:\n${there[index]}\n${here[index]}`
+    }
   }
   if (first!.image!.brokers.some(({ fenced }) => fenced)) return 'somebody is fenced'
   for (const topic of first!.topics.values()) {
@@ -147,15 +207,25 @@ function problemOf ({ cluster, asked }: Story): string | undefined {
       if (leader !== replicas[0]) return `${where} is not led by its preferred leader`
       if (isr.length !== replicas.length) return `${where} is not in sync`
       const voters = cluster.groups.at(topic.id, partition).voters
-      if (voters.toSorted().join() !== replicas.toSorted().join()) return `${where} has voters ${voters.join()}, and replicas ${replicas.join()}`
+      if (voters.toSorted().join() !== replicas.toSorted().join()) {
+        return `${where} has voters ${voters.join()}, and replicas ${replicas.join()}`
+      }
     }
   }
   for (const node of cluster.nodes) {
-    const wanted = [...first!.topics.values()].flatMap(({ id, partitions }) => partitions.flatMap(({ replicas }, index) => replicas.includes(node.nodeId) ? [`${id}-${index}`] : [])).toSorted()
-    if (wanted.join() !== [...node.files].toSorted().join()) return `broker ${node.id} holds ${[...node.files].toSorted().join()}, and is to hold ${wanted.join()}`
-    if (wanted.length !== node.partitions.size || node.groups.size !== wanted.length + 1) return `broker ${node.id} runs ${node.partitions.size}, its links know ${node.groups.size - 1}`
+    const wanted = [...first!.topics.values()].flatMap(({ id, partitions }) =>
+      partitions.flatMap(({ replicas }, index) => replicas.includes(node.nodeId) ? [`${id}-${index}`] : [])
+    ).toSorted()
+    if (wanted.join() !== [...node.files].toSorted().join()) {
+      return `broker ${node.id} holds ${[...node.files].toSorted().join()}, and is to hold ${wanted.join()}`
+    }
+    if (wanted.length !== node.partitions.size || node.groups.size !== wanted.length + 1) {
+      return `broker ${node.id} runs ${node.partitions.size}, its links know ${node.groups.size - 1}`
+    }
   }
-  const ids = cluster.nodes.flatMap(({ answers }) => answers).filter(({ kind, errorCode }) => kind === 'producer-id-allocated' && errorCode === 0).map(({ producerId }) => producerId)
+  const ids = cluster.nodes.flatMap(({ answers }) => answers).filter(({ kind, errorCode }) =>
+    kind === 'producer-id-allocated' && errorCode === 0
+  ).map(({ producerId }) => producerId)
   if (new Set(ids).size !== ids.length) return 'a producer id was given twice'
   for (const { node, life, correlation, kind } of asked) {
     const count = node.answers.filter(answer => answer.correlation === correlation).length

@@ -40,7 +40,10 @@ export class Cluster {
   /** How often a follower began anew, with the leader's snapshot. */
   resets = 0
 
-  constructor ({ founders = 3, alone = false, seed = 1, change = () => ({}), compaction = { changesMax: 1000, overhead: 1000 } }: ClusterOptions = {}) {
+  constructor (
+    { founders = 3, alone = false, seed = 1, change = () => ({}), compaction = { changesMax: 1000, overhead: 1000 } }:
+      ClusterOptions = {}
+  ) {
     this.compaction = compaction
     this.founders = foundersOf(founders)
     this.alone = alone
@@ -51,18 +54,26 @@ export class Cluster {
     for (const node of this.nodes) node.start()
   }
 
-  node (id: number): BrokerNode { return this.nodes.find(node => node.id === id)! }
-  byMember (member: MemberId): BrokerNode | undefined { return this.nodes.find(node => node.member === member) }
+  node (id: number): BrokerNode {
+    return this.nodes.find(node => node.id === id)!
+  }
+  byMember (member: MemberId): BrokerNode | undefined {
+    return this.nodes.find(node => node.member === member)
+  }
   /** An older one may not know yet that it is none. */
   get leader (): BrokerNode | undefined {
-    return this.nodes.filter(({ up, replica }) => up && replica.role === 'leader').toSorted((a, b) => b.replica.term - a.replica.term)[0]
+    return this.nodes.filter(({ up, replica }) => up && replica.role === 'leader').toSorted((a, b) =>
+      b.replica.term - a.replica.term
+    )[0]
   }
 
   // ---- the metadata group
 
   /** Brokers that a majority could make the leader: they hold everything that was ever committed. */
   get electable (): BrokerNode[] {
-    const furthest = this.nodes.reduce((best, node) => node.replica.highWatermark > best.replica.highWatermark ? node : best)
+    const furthest = this.nodes.reduce((best, node) =>
+      node.replica.highWatermark > best.replica.highWatermark ? node : best
+    )
     const committed = furthest.replica.entries.filter(({ end }) => end <= furthest.replica.highWatermark)
     const { voters } = this.metadata
     const up = this.nodes.filter(node => node.up && voters.includes(node.member))
@@ -151,7 +162,10 @@ export class Cluster {
     if (leader === undefined || !this.replicates) return
     const { voters, learners } = this.metadata
     for (const node of this.nodes) {
-      if (node === leader || !node.up || !leader.reaches(node) || !(voters.includes(node.member) || learners.includes(node.member))) continue
+      if (
+        node === leader || !node.up || !leader.reaches(node) ||
+        !(voters.includes(node.member) || learners.includes(node.member))
+      ) continue
       if (node.replica.leader !== leader.member) {
         node.replica.leader = leader.member
         node.replica.term = leader.replica.term
@@ -159,13 +173,17 @@ export class Cluster {
       }
       this.#adopt(node, leader)
     }
-    const having = (end: Offset): number => voters.filter(voter => {
-      const node = this.byMember(voter)
-      return node?.up === true && node.replica.end >= end
-    }).length
+    const having = (end: Offset): number =>
+      voters.filter(voter => {
+        const node = this.byMember(voter)
+        return node?.up === true && node.replica.end >= end
+      }).length
     if (having(leader.replica.end) * 2 <= voters.length) return
     for (const node of this.nodes) {
-      if (!node.up || node.replica.leader !== leader.member || (node.replica.highWatermark === leader.replica.end && node.replica.established)) continue
+      if (
+        !node.up || node.replica.leader !== leader.member ||
+        (node.replica.highWatermark === leader.replica.end && node.replica.established)
+      ) continue
       node.replica.highWatermark = Math.min(leader.replica.end, node.replica.end) as Offset
       node.replica.established = true
       node.feed({ kind: 'raft-in' })
@@ -178,8 +196,12 @@ export class Cluster {
 
   // ---- what happens between them
 
-  later (work: () => void): void { this.#work.push(work) }
-  turnEnd (node: BrokerNode): void { this.#turnEnds.add(node) }
+  later (work: () => void): void {
+    this.#work.push(work)
+  }
+  turnEnd (node: BrokerNode): void {
+    this.#turnEnds.add(node)
+  }
 
   carry (from: BrokerNode, to: MemberId, body: AnyMessage): void {
     const target = this.byMember(to)
@@ -205,9 +227,14 @@ export class Cluster {
         for (const node of nodes) node.feed({ kind: 'turn-end' })
         continue
       }
-      const ends = this.nodes.map(({ replica }) => `${replica.end} ${replica.highWatermark} ${replica.established} ${replica.role}`).join()
+      const ends = this.nodes.map(({ replica }) =>
+        `${replica.end} ${replica.highWatermark} ${replica.established} ${replica.role}`
+      ).join()
       this.#replicate()
-      const moved = ends !== this.nodes.map(({ replica }) => `${replica.end} ${replica.highWatermark} ${replica.established} ${replica.role}`).join()
+      const moved = ends !==
+        this.nodes.map(({ replica }) =>
+          `${replica.end} ${replica.highWatermark} ${replica.established} ${replica.role}`
+        ).join()
       if (!this.groups.step() && !moved && this.#work.length === 0 && this.#turnEnds.size === 0) return
     }
     throw new Error('it does not come to rest')
@@ -228,7 +255,9 @@ export class Cluster {
     const node = this.node(id)
     node.up = false
     if (node.replica.role === 'leader') node.replica.role = 'follower'
-    for (const other of this.nodes) if (other !== node) other.feed({ kind: 'member-status', member: node.member, up: false })
+    for (const other of this.nodes) {
+      if (other !== node) other.feed({ kind: 'member-status', member: node.member, up: false })
+    }
     this.settle()
   }
 
@@ -271,7 +300,9 @@ export class Cluster {
   static ready (options: ClusterOptions = {}): Cluster {
     const cluster = new Cluster(options)
     for (const node of cluster.nodes) {
-      for (const other of cluster.nodes) if (other !== node) node.feed({ kind: 'member-status', member: other.member, up: true })
+      for (const other of cluster.nodes) {
+        if (other !== node) node.feed({ kind: 'member-status', member: other.member, up: true })
+      }
     }
     cluster.elect(1)
     cluster.advance(2000)

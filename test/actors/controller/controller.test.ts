@@ -8,8 +8,12 @@ import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const create = (name: string, replicas: number, more: object = {}): Record<string, unknown> =>
-  ({ kind: 'create-topics', topics: [{ name, partitions: 3, replicas, config: {}, ...more }], validateOnly: false, timeoutMs: 5000 })
+const create = (name: string, replicas: number, more: object = {}): Record<string, unknown> => ({
+  kind: 'create-topics',
+  topics: [{ name, partitions: 3, replicas, config: {}, ...more }],
+  validateOnly: false,
+  timeoutMs: 5000
+})
 
 function created (cluster: Cluster, node: BrokerNode, request: Record<string, unknown>): AnyMessage {
   const correlation = node.ask(request)
@@ -22,9 +26,14 @@ t.test('founders register, and all brokers know all', async t => {
   for (const node of cluster.nodes) {
     t.match(node.image, { controller: 1, self: node.nodeId, featureLevel: 1 })
     t.same(node.image!.brokers.map(({ nodeId, member, name, host, fenced }) => [nodeId, member, name, host, fenced]), [
-      [1, 1, 'broker-1', 'host-1', false], [2, 2, 'broker-2', 'host-2', false], [3, 3, 'broker-3', 'host-3', false]
+      [1, 1, 'broker-1', 'host-1', false],
+      [2, 2, 'broker-2', 'host-2', false],
+      [3, 3, 'broker-3', 'host-3', false]
     ])
-    t.same(node.peers.map(({ member, host }) => [member, host]), [1, 2, 3].filter(id => id !== node.id).map(id => [id, `raft-${id}`]))
+    t.same(
+      node.peers.map(({ member, host }) => [member, host]),
+      [1, 2, 3].filter(id => id !== node.id).map(id => [id, `raft-${id}`])
+    )
     t.ok(node.groups.has('00000000000000000000000000000001-0'), 'the links know the metadata group')
   }
 })
@@ -41,7 +50,10 @@ t.test('any broker takes a request; its answer finds the topic with its leaders 
       return push(...messages)
     }
     cluster.settle()
-    t.match(node.answer(correlation), { kind: 'topics-created', results: [{ name: 'orders', errorCode: 0, partitions: 3, replicas: 3 }] })
+    t.match(node.answer(correlation), {
+      kind: 'topics-created',
+      results: [{ name: 'orders', errorCode: 0, partitions: 3, replicas: 3 }]
+    })
     t.same(image, shown([...cluster.node(1).topics.values()][0]))
     t.same(shown([...node.topics.values()][0]).map(([leader]) => leader).toSorted(), [1, 2, 3])
     for (const other of cluster.nodes) {
@@ -57,8 +69,12 @@ t.test('without an active controller the answer is an error on which clients ask
   const cluster = Cluster.ready()
   cluster.depose()
   for (const node of cluster.nodes) {
-    t.match(created(cluster, node, create('orders', 3)), { results: [{ name: 'orders', errorCode: ErrorCode.NOT_CONTROLLER }] })
-    t.match(created(cluster, node, { kind: 'allocate-producer-id' }), { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE })
+    t.match(created(cluster, node, create('orders', 3)), {
+      results: [{ name: 'orders', errorCode: ErrorCode.NOT_CONTROLLER }]
+    })
+    t.match(created(cluster, node, { kind: 'allocate-producer-id' }), {
+      errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE
+    })
     t.equal(node.image!.controller, -1)
   }
   cluster.elect(2)
@@ -93,7 +109,11 @@ t.test('an answer waits until the broker that was asked knows what it tells of',
   }
   const correlation = node.ask({ kind: 'delete-topics', topics: [{ name: 'none', id: null }] })
   cluster.settle()
-  t.match(node.answer(correlation), { results: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }, 'nothing was decided: nothing to wait for')
+  t.match(
+    node.answer(correlation),
+    { results: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] },
+    'nothing was decided: nothing to wait for'
+  )
   node.feed = feed
   t.match(created(cluster, node, create('orders', 1)), { results: [{ errorCode: 0 }] })
 })
@@ -129,7 +149,9 @@ t.test('whoever waits is told at once when the controller that decided leads no 
   cluster.elect(1) // in a new term: it has its log
   t.match(cluster.node(1).answer(correlation), { results: [{ errorCode: ErrorCode.NOT_CONTROLLER }] })
   t.equal(cluster.node(1).answers.filter(answer => answer.correlation === correlation).length, 1)
-  t.match(created(cluster, cluster.node(1), create('kept', 3)), { results: [{ errorCode: ErrorCode.TOPIC_ALREADY_EXISTS }] })
+  t.match(created(cluster, cluster.node(1), create('kept', 3)), {
+    results: [{ errorCode: ErrorCode.TOPIC_ALREADY_EXISTS }]
+  })
 })
 
 t.test('what was decided in the turn in which the lead is handed over is forgotten, also if the hand-over comes to nothing', async t => {
@@ -253,10 +275,18 @@ t.test('while one of three brokers is away topics get three replicas all the sam
   const cluster = Cluster.ready()
   cluster.stop(3)
   t.match(created(cluster, cluster.node(1), create('orders', 3)), { results: [{ errorCode: 0, replicas: 3 }] })
-  t.ok([...cluster.node(1).topics.values()][0]!.partitions.every(({ replicas, leader }) => replicas.length === 3 && replicas[2] === 3 && leader !== 3))
+  t.ok(
+    [...cluster.node(1).topics.values()][0]!.partitions.every(({ replicas, leader }) =>
+      replicas.length === 3 && replicas[2] === 3 && leader !== 3
+    )
+  )
   cluster.node(1).feed({ kind: 'member-status', member: 2, up: false })
-  t.match(created(cluster, cluster.node(1), create('more', 3)), { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: /majority/ }] })
-  t.match(created(cluster, cluster.node(1), create('many', 4)), { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: /there are 3/ }] })
+  t.match(created(cluster, cluster.node(1), create('more', 3)), {
+    results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: /majority/ }]
+  })
+  t.match(created(cluster, cluster.node(1), create('many', 4)), {
+    results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: /there are 3/ }]
+  })
 })
 
 t.test('who leads is said again: a word that was lost is not missed for long', async t => {
@@ -292,7 +322,9 @@ t.test('to clients a leader on a fenced broker is none', async t => {
 t.test('deleting a topic stops its replicas everywhere and takes its files', async t => {
   const cluster = Cluster.ready()
   const { results: [{ id }] } = created(cluster, cluster.node(1), create('orders', 3))
-  t.match(created(cluster, cluster.node(2), { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] }), { results: [{ errorCode: 0 }] })
+  t.match(created(cluster, cluster.node(2), { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] }), {
+    results: [{ errorCode: 0 }]
+  })
   for (const node of cluster.nodes) {
     t.same([node.topics.size, node.partitions.size, node.files.size, node.groups.size], [0, 0, 0, 1])
     t.same(node.forgotten, [id])
@@ -364,7 +396,11 @@ t.test('reads of the metadata that wait when the active controller is deposed ar
   node.replica.confirmedRound = 0
   const asked = Array.from({ length: 10_002 }, () => node.ask({ kind: 'read-metadata', timeoutMs: 0 }))
   cluster.settle()
-  t.same(node.answers.filter(({ kind }) => kind === 'metadata-read').map(({ correlation }) => correlation), asked.slice(-1), 'only so many may wait')
+  t.same(
+    node.answers.filter(({ kind }) => kind === 'metadata-read').map(({ correlation }) => correlation),
+    asked.slice(-1),
+    'only so many may wait'
+  )
   cluster.depose()
   const answers = node.answers.filter(({ kind }) => kind === 'metadata-read')
   t.equal(answers.length, asked.length)
@@ -393,10 +429,18 @@ t.test('settings reach the partitions', async t => {
   const cluster = Cluster.ready()
   created(cluster, cluster.node(1), create('orders', 3))
   const alter = (changes: object[], replace = false): AnyMessage =>
-    created(cluster, cluster.node(2), { kind: 'alter-configs', topics: [{ topic: 'orders', replace, changes }], validateOnly: false })
+    created(cluster, cluster.node(2), {
+      kind: 'alter-configs',
+      topics: [{ topic: 'orders', replace, changes }],
+      validateOnly: false
+    })
   t.match(alter([{ name: 'retention.ms', operation: 'set', value: '1000' }]), { results: [{ errorCode: 0 }] })
-  for (const node of cluster.nodes) for (const { config } of node.partitions.values()) t.same(config, { 'retention.ms': '1000' })
-  t.match(alter([{ name: 'min.insync.replicas', operation: 'set', value: '4' }]), { results: [{ errorCode: ErrorCode.INVALID_CONFIG, errorMessage: /3 replicas/ }] })
+  for (const node of cluster.nodes) {
+    for (const { config } of node.partitions.values()) t.same(config, { 'retention.ms': '1000' })
+  }
+  t.match(alter([{ name: 'min.insync.replicas', operation: 'set', value: '4' }]), {
+    results: [{ errorCode: ErrorCode.INVALID_CONFIG, errorMessage: /3 replicas/ }]
+  })
   t.match(alter([{ name: 'min.insync.replicas', operation: 'set', value: '2' }]), { results: [{ errorCode: 0 }] })
   t.match(alter([{ name: 'retention.ms', operation: 'delete', value: null }]), { results: [{ errorCode: 0 }] })
   t.same([...cluster.node(3).topics.values()][0]!.config, { 'min.insync.replicas': '2' })
@@ -409,12 +453,26 @@ t.test('settings reach the partitions', async t => {
 t.test('a replica that starts again is told what is meant now, whatever it was made from', async t => {
   const cluster = Cluster.ready()
   created(cluster, cluster.node(1), create('orders', 3))
-  created(cluster, cluster.node(1), { kind: 'alter-configs', topics: [{ topic: 'orders', replace: true, changes: [{ name: 'retention.ms', operation: 'set', value: '7' }] }], validateOnly: false })
+  created(cluster, cluster.node(1), {
+    kind: 'alter-configs',
+    topics: [{ topic: 'orders', replace: true, changes: [{ name: 'retention.ms', operation: 'set', value: '7' }] }],
+    validateOnly: false
+  })
   for (const word of ['partition-started', 'leader-elected']) {
     const [partition] = cluster.node(2).partitions.values()
     Object.assign(partition!, { generation: -1, voters: [], config: {} })
     const { topicId, partition: index } = partition!.spec
-    cluster.node(2).feed({ kind: word, topicId, partition: index, term: 1, leader: 2, inSync: [2], voters: [2], joint: false, generation: -1 })
+    cluster.node(2).feed({
+      kind: word,
+      topicId,
+      partition: index,
+      term: 1,
+      leader: 2,
+      inSync: [2],
+      voters: [2],
+      joint: false,
+      generation: -1
+    })
     t.match(partition, { generation: 0, config: { 'retention.ms': '7' } }, word)
     t.equal(partition!.voters.length, 3)
   }
@@ -441,11 +499,20 @@ t.test('more partitions', async t => {
   const cluster = Cluster.ready()
   created(cluster, cluster.node(1), create('orders', 2))
   const grow = (count: number, assignments: number[][] | null = null): AnyMessage =>
-    created(cluster, cluster.node(3), { kind: 'create-partitions', topics: [{ name: 'orders', count, assignments }], validateOnly: false, timeoutMs: 5000 })
+    created(cluster, cluster.node(3), {
+      kind: 'create-partitions',
+      topics: [{ name: 'orders', count, assignments }],
+      validateOnly: false,
+      timeoutMs: 5000
+    })
   t.match(grow(3), { results: [{ errorCode: ErrorCode.INVALID_PARTITIONS }] })
   t.match(grow(6), { results: [{ errorCode: 0 }] })
   const topic = [...cluster.node(3).topics.values()][0]!
-  t.same([1, 2, 3].map(id => topic.partitions.filter(({ replicas }) => replicas.includes(id as never)).length), [4, 4, 4])
+  t.same([1, 2, 3].map(id => topic.partitions.filter(({ replicas }) => replicas.includes(id as never)).length), [
+    4,
+    4,
+    4
+  ])
   t.ok(topic.partitions.every(({ leader }) => leader !== -1), 'all have leaders by the time of the answer')
   t.match(grow(7, [[3, 1]]), { results: [{ errorCode: 0 }] })
   t.same(shown([...cluster.node(1).topics.values()][0])[6], [3, [3, 1]])
@@ -459,14 +526,21 @@ t.test('a broker alone: nothing is said to anyone, and no time passes for it', a
   t.match(node.image, { controller: 1, self: 1, brokers: [{ nodeId: 1, fenced: false }] })
   t.match(created(cluster, node, create('orders', -1)), { results: [{ errorCode: 0, replicas: 1 }] })
   t.same(shown([...node.topics.values()][0]), [[1, [1]], [1, [1]], [1, [1]]])
-  t.match(created(cluster, node, create('more', 2)), { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: '2 replicas need as many brokers; there is 1' }] })
+  t.match(created(cluster, node, create('more', 2)), {
+    results: [{
+      errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
+      errorMessage: '2 replicas need as many brokers; there is 1'
+    }]
+  })
   t.same(node.kit.timers.filter(({ message }) => message.kind === 'controller-tick'), [])
   t.ok([...node.partitions.values()].every(({ generation }) => generation === -1))
 })
 
 t.test('two replicas are made with a warning', async t => {
   const cluster = Cluster.ready()
-  t.match(created(cluster, cluster.node(1), create('orders', 2)), { results: [{ errorCode: 0, errorMessage: /takes? no writes/ }] })
+  t.match(created(cluster, cluster.node(1), create('orders', 2)), {
+    results: [{ errorCode: 0, errorMessage: /takes? no writes/ }]
+  })
 })
 
 t.test('the active controller tells how the cluster is', async t => {
@@ -474,8 +548,21 @@ t.test('the active controller tells how the cluster is', async t => {
   created(cluster, cluster.node(1), create('orders', 3))
   cluster.stop(3)
   const described = created(cluster, cluster.node(2), { kind: 'describe-quorum' })
-  t.match(described, { errorCode: 0, leader: 1, term: 1, partitions: 3, leaderless: 0, underReplicated: 1, reassigning: 0, featureLevel: 1 })
-  t.same(described.voters.map(({ nodeId, directoryId }: AnyMessage) => [nodeId, directoryId]), [[1, 'folder-1'], [2, 'folder-2'], [3, 'folder-3']])
+  t.match(described, {
+    errorCode: 0,
+    leader: 1,
+    term: 1,
+    partitions: 3,
+    leaderless: 0,
+    underReplicated: 1,
+    reassigning: 0,
+    featureLevel: 1
+  })
+  t.same(described.voters.map(({ nodeId, directoryId }: AnyMessage) => [nodeId, directoryId]), [
+    [1, 'folder-1'],
+    [2, 'folder-2'],
+    [3, 'folder-3']
+  ])
   t.ok(described.voters.slice(0, 2).every(({ endOffset }: AnyMessage) => endOffset === described.highWatermark))
   t.same(described.brokers.map(({ nodeId, replicas }: AnyMessage) => [nodeId, replicas]), [[1, 3], [2, 3], [3, 3]])
 })
@@ -505,5 +592,9 @@ t.test('a request that only a newer program knows is refused, and nothing ends b
   }
   const correlation = three.ask({ kind: 'finalize-feature', level: 1, validateOnly: false })
   cluster.settle()
-  t.match(three.answer(correlation), { kind: 'feature-answered', errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /paint-topics/ })
+  t.match(three.answer(correlation), {
+    kind: 'feature-answered',
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    errorMessage: /paint-topics/
+  })
 })

@@ -17,7 +17,13 @@ export interface FakeGroup {
   frozen: boolean
 }
 
-export interface FakePartition { readonly group: FakeGroup, readonly spec: PartitionSpec, generation: number, voters: readonly MemberId[], config: unknown }
+export interface FakePartition {
+  readonly group: FakeGroup
+  readonly spec: PartitionSpec
+  generation: number
+  voters: readonly MemberId[]
+  config: unknown
+}
 
 export class FakeGroups {
   readonly #groups = new Map<string, FakeGroup>()
@@ -32,14 +38,32 @@ export class FakeGroups {
   of ({ topicId, partition, initial }: PartitionSpec): FakeGroup {
     const key = `${topicId}-${partition}`
     let group = this.#groups.get(key)
-    if (group === undefined) this.#groups.set(key, group = { topicId, partition, voters: initial, term: 0, leader: 0 as MemberId, target: undefined, transferTo: 0 as MemberId, frozen: false })
+    if (group === undefined) {
+      this.#groups.set(
+        key,
+        group = {
+          topicId,
+          partition,
+          voters: initial,
+          term: 0,
+          leader: 0 as MemberId,
+          target: undefined,
+          transferTo: 0 as MemberId,
+          frozen: false
+        }
+      )
+    }
     // Who comes later may be placed first; it does not know who founded the group.
     if (group.term === 0 && group.voters.length === 0) group.voters = initial
     return group
   }
 
-  all (): IterableIterator<FakeGroup> { return this.#groups.values() }
-  at (topicId: TopicId, partition: number): FakeGroup { return this.#groups.get(`${topicId}-${partition}`)! }
+  all (): IterableIterator<FakeGroup> {
+    return this.#groups.values()
+  }
+  at (topicId: TopicId, partition: number): FakeGroup {
+    return this.#groups.get(`${topicId}-${partition}`)!
+  }
 
   #running (group: FakeGroup): MemberId[] {
     return this.#nodes.filter(node => node.runs(group) !== undefined).map(({ member }) => member)
@@ -92,5 +116,7 @@ export class FakeGroups {
     }))
   }
 
-  #byMember (member: MemberId): BrokerNode | undefined { return this.#nodes.find(node => node.member === member) }
+  #byMember (member: MemberId): BrokerNode | undefined {
+    return this.#nodes.find(node => node.member === member)
+  }
 }

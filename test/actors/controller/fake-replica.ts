@@ -9,18 +9,55 @@ import { lastOffsetDeltaOf } from '../../../src/record/record-batch.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import type { BrokerNode } from './broker-node.ts'
 
-interface LogEntry { readonly batch: Uint8Array, readonly end: Offset, readonly term: number }
+interface LogEntry {
+  readonly batch: Uint8Array
+  readonly end: Offset
+  readonly term: number
+}
 
-interface Snapshot { readonly offset: Offset, readonly bytes: Uint8Array }
+interface Snapshot {
+  readonly offset: Offset
+  readonly bytes: Uint8Array
+}
 
-type MetadataLog = Pick<Log,
-  'bytes' | 'refusal' | 'needsUpkeep' | 'maintain' | 'checkpoint' | 'logStartOffset' | 'durableEndOffset' | 'snapshotOffset' | 'oldestSnapshotOffset' | 'deleteBefore' |
-  'logEndOffset' | 'segments'>
+type MetadataLog = Pick<
+  Log,
+  'bytes' |
+  'refusal' |
+  'needsUpkeep' |
+  'maintain' |
+  'checkpoint' |
+  'logStartOffset' |
+  'durableEndOffset' |
+  'snapshotOffset' |
+  'oldestSnapshotOffset' |
+  'deleteBefore' |
+  'logEndOffset' |
+  'segments'
+>
 
 /** What the controller needs of its replica. */
-type MetadataReplica = Pick<Replica,
-  'role' | 'term' | 'leader' | 'highWatermark' | 'established' | 'configuration' | 'canAppend' | 'confirmedRound' |
-  'own' | 'start' | 'snapshot' | 'append' | 'receive' | 'setTarget' | 'transfer' | 'readIndex' | 'progress' | 'close'>
+type MetadataReplica = Pick<
+  Replica,
+  'role' |
+  'term' |
+  'leader' |
+  'highWatermark' |
+  'established' |
+  'configuration' |
+  'canAppend' |
+  'confirmedRound' |
+  'own' |
+  'start' |
+  'snapshot' |
+  'append' |
+  'receive' |
+  'setTarget' |
+  'transfer' |
+  'readIndex' |
+  'progress' |
+  'close'
+>
 
 class FakeLog implements MetadataLog {
   readonly bytes = 0
@@ -35,13 +72,25 @@ class FakeLog implements MetadataLog {
     this.#end = end
   }
 
-  get logEndOffset (): Offset { return this.#end() }
-  get durableEndOffset (): Offset { return this.#end() }
-  get snapshotOffset (): Offset { return this.snapshots.at(-1)!.offset }
-  get oldestSnapshotOffset (): Offset { return this.snapshots[0]!.offset }
+  get logEndOffset (): Offset {
+    return this.#end()
+  }
+  get durableEndOffset (): Offset {
+    return this.#end()
+  }
+  get snapshotOffset (): Offset {
+    return this.snapshots.at(-1)!.offset
+  }
+  get oldestSnapshotOffset (): Offset {
+    return this.snapshots[0]!.offset
+  }
   maintain (): void {}
-  checkpoint (_out: unknown, states?: Snapshot): void { if (states !== undefined) this.snapshots = [...this.snapshots, states].slice(-2) }
-  deleteBefore (offset: Offset): void { this.logStartOffset = offset }
+  checkpoint (_out: unknown, states?: Snapshot): void {
+    if (states !== undefined) this.snapshots = [...this.snapshots, states].slice(-2)
+  }
+  deleteBefore (offset: Offset): void {
+    this.logStartOffset = offset
+  }
   restart (snapshot: Snapshot): void {
     this.snapshots = [snapshot]
     this.logStartOffset = snapshot.offset
@@ -66,9 +115,15 @@ export class FakeReplica implements MetadataReplica {
     this.node = node
   }
 
-  get end (): Offset { return this.entries.at(-1)?.end ?? 0 as Offset }
-  get configuration (): Configuration { return this.node.cluster.metadata }
-  get canAppend (): boolean { return this.role === 'leader' && this.transferee === 0 && this.log.refusal === undefined }
+  get end (): Offset {
+    return this.entries.at(-1)?.end ?? 0 as Offset
+  }
+  get configuration (): Configuration {
+    return this.node.cluster.metadata
+  }
+  get canAppend (): boolean {
+    return this.role === 'leader' && this.transferee === 0 && this.log.refusal === undefined
+  }
 
   readIndex (): number {
     if (this.role !== 'leader') throw new Error('only the leader can be asked')
@@ -78,11 +133,17 @@ export class FakeReplica implements MetadataReplica {
   /** Nobody is deposed without knowing it, unless a test says 0. */
   confirmedRound = 1
 
-  own (owner: ReplicaOwner): void { this.owner = owner }
+  own (owner: ReplicaOwner): void {
+    this.owner = owner
+  }
   start (): void {}
-  snapshot (): Uint8Array { return this.node.entries.snapshot() }
+  snapshot (): Uint8Array {
+    return this.node.entries.snapshot()
+  }
   async close (): Promise<void> {}
-  receive (_message: ReplicaMessage, _out: Outbox): 'none' { return 'none' }
+  receive (_message: ReplicaMessage, _out: Outbox): 'none' {
+    return 'none'
+  }
 
   append (batch: Uint8Array, out: Outbox): Offset {
     if (!this.canAppend) throw new Error('appended where nothing can be')

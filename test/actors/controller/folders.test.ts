@@ -18,10 +18,16 @@ const join = (cluster: Cluster, id: number, change: Parameters<typeof registrati
   asked(cluster, through, { kind: 'join', body: registration(id, change) })
 
 const status = (cluster: Cluster, through = 1): AnyMessage => asked(cluster, through, { kind: 'describe-quorum' })
-const brokerOf = (cluster: Cluster, nodeId: number): AnyMessage => cluster.node(1).image!.brokers.find(broker => broker.nodeId === nodeId) as unknown as AnyMessage
+const brokerOf = (cluster: Cluster, nodeId: number): AnyMessage =>
+  cluster.node(1).image!.brokers.find(broker => broker.nodeId === nodeId) as unknown as AnyMessage
 
 function create (cluster: Cluster, name: string, ...replicas: number[]): TopicId {
-  return asked(cluster, 1, { kind: 'create-topics', topics: [{ name, partitions: 1, replicas: replicas.length, config: {}, assignments: [replicas] }], validateOnly: false, timeoutMs: 5000 }).results[0].id
+  return asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name, partitions: 1, replicas: replicas.length, config: {}, assignments: [replicas] }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0].id
 }
 
 t.test('a link that is silent for a moment gives nobody the place of a broker that runs', async t => {
@@ -31,11 +37,18 @@ t.test('a link that is silent for a moment gives nobody the place of a broker th
   const earlier = { kind: 'register-broker', nodeId: 3, member: 3, body: registration(3, { host: 'moved' }) }
   t.match(asked(cluster, 1, earlier), { errorCode: 0 }, 'what it says of itself is heard')
   asked(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain: true })
-  t.match(asked(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: /running/ })
+  t.match(asked(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), {
+    errorCode: ErrorCode.INVALID_REQUEST,
+    errorMessage: /running/
+  })
   cluster.node(1).feed({ kind: 'member-status', member: 3, up: true })
   cluster.stop(3)
   cluster.advance(5000)
-  t.match(join(cluster, 3, { directoryId: 'other' }, 1), { errorCode: ErrorCode.DUPLICATE_RESOURCE }, 'its session is not over')
+  t.match(
+    join(cluster, 3, { directoryId: 'other' }, 1),
+    { errorCode: ErrorCode.DUPLICATE_RESOURCE },
+    'its session is not over'
+  )
   cluster.advance(2500)
   t.match(join(cluster, 3, { directoryId: 'other' }, 1), { errorCode: 0, nodeId: 3, member: 4 })
 })
@@ -48,9 +61,23 @@ t.test('what a replaced folder led is led by nobody, and it is in sync with noth
   cluster.stop(3)
   cluster.advance(7000)
   t.match(join(cluster, 3, { directoryId: 'new' }), { errorCode: 0, member: 4 })
-  cluster.node(1).feed({ kind: 'controller-in', from: 4, body: { kind: 'broker-beat', leaving: false, ready: true, bytes: 0 } })
+  cluster.node(1).feed({
+    kind: 'controller-in',
+    from: 4,
+    body: { kind: 'broker-beat', leaving: false, ready: true, bytes: 0 }
+  })
   // Its leader may take a while to notice.
-  cluster.node(1).feed({ kind: 'leader-elected', topicId: ids[1], partition: 0, term: 9, leader: 1, inSync: [1, 3], voters: [1, 3], joint: false, generation: 0 })
+  cluster.node(1).feed({
+    kind: 'leader-elected',
+    topicId: ids[1],
+    partition: 0,
+    term: 9,
+    leader: 1,
+    inSync: [1, 3],
+    voters: [1, 3],
+    joint: false,
+    generation: 0
+  })
   cluster.settle()
   t.equal(brokerOf(cluster, 3).fenced, false, 'its new folder is there')
   const [alone, shared] = ids.map(id => cluster.node(1).topics.get(id)!.partitions[0]!)
@@ -101,12 +128,23 @@ t.test('brokers that have all moved find each other before anybody leads', async
     cluster.restart(id)
   }
   cluster.advance(3000)
-  for (const one of cluster.nodes) for (const other of cluster.nodes) if (one !== other) t.ok(one.reaches(other), `${one.id} reaches ${other.id}`)
+  for (const one of cluster.nodes) {
+    for (const other of cluster.nodes) if (one !== other) t.ok(one.reaches(other), `${one.id} reaches ${other.id}`)
+  }
   cluster.elect(2)
   cluster.advance(3000)
-  t.same(cluster.node(3).image!.brokers.map(({ raftHost, fenced }) => [raftHost, fenced]), [1, 2, 3].map(id => [moved(id), false]))
+  t.same(
+    cluster.node(3).image!.brokers.map(({ raftHost, fenced }) => [raftHost, fenced]),
+    [1, 2, 3].map(id => [moved(id), false])
+  )
   cluster.advance(25_000)
-  for (const node of cluster.nodes) t.same(node.peers.map(({ host }) => host), [1, 2, 3].filter(id => id !== node.id).map(moved), 'what was heard is in the log by now')
+  for (const node of cluster.nodes) {
+    t.same(
+      node.peers.map(({ host }) => host),
+      [1, 2, 3].filter(id => id !== node.id).map(moved),
+      'what was heard is in the log by now'
+    )
+  }
 })
 
 /** The disk of broker 3 was not mounted: it began with an empty folder, which is in its place now. The right one is started again. */
@@ -151,6 +189,9 @@ t.test('a folder is known by itself and not by its name: one that was renamed is
   const cluster = Cluster.ready()
   t.match(join(cluster, 4), { nodeId: 4, member: 4 })
   t.match(join(cluster, 4, { name: 'renamed' }), { errorCode: 0, nodeId: 4, member: 4 })
-  t.match(join(cluster, 4, { name: 'broker-2' }), { errorCode: ErrorCode.DUPLICATE_RESOURCE, errorMessage: /belongs to node 2/ })
+  t.match(join(cluster, 4, { name: 'broker-2' }), {
+    errorCode: ErrorCode.DUPLICATE_RESOURCE,
+    errorMessage: /belongs to node 2/
+  })
   t.same(cluster.node(1).image!.brokers.map(({ nodeId, name }) => [nodeId, name]).at(-1), [4, 'renamed'])
 })

@@ -21,11 +21,20 @@ function asked (cluster: Cluster, id: number, request: Record<string, unknown>):
   return cluster.node(id).answer(correlation)!
 }
 
-const make = (cluster: Cluster, id = 1, of = name): AnyMessage => asked(cluster, id, { kind: 'create-internal-topic', name: of, timeoutMs: 5000 }).results[0]
+const make = (cluster: Cluster, id = 1, of = name): AnyMessage =>
+  asked(cluster, id, { kind: 'create-internal-topic', name: of, timeoutMs: 5000 }).results[0]
 const create = (cluster: Cluster, topic: string): AnyMessage =>
-  asked(cluster, 1, { kind: 'create-topics', topics: [{ name: topic, partitions: 2, replicas: 1, config: {} }], validateOnly: false, timeoutMs: 5000 }).results[0]
-const imageOf = (node: BrokerNode, topic = name): TopicImage | undefined => [...node.topics.values()].find(image => image.name === topic)
-const replicasOf = (cluster: Cluster): number[] => [...new Set(shown(imageOf(cluster.node(1))).map(([, replicas]) => replicas.length))]
+  asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: topic, partitions: 2, replicas: 1, config: {} }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0]
+const imageOf = (node: BrokerNode, topic = name): TopicImage | undefined =>
+  [...node.topics.values()].find(image => image.name === topic)
+const replicasOf = (cluster: Cluster): number[] => [
+  ...new Set(shown(imageOf(cluster.node(1))).map(([, replicas]) => replicas.length))
+]
 
 function join (cluster: Cluster, id: number): void {
   const { nodeId, member } = asked(cluster, 1, { kind: 'join', body: registration(id, level2) })
@@ -55,7 +64,11 @@ t.test('below its feature level there is none', async t => {
   cluster.advance(3000)
   t.equal(cluster.node(1).image!.featureLevel, 1)
   t.match(make(cluster), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
-  t.match(create(cluster, name), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION }, 'nor may users take its name any more')
+  t.match(
+    create(cluster, name),
+    { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION },
+    'nor may users take its name any more'
+  )
 })
 
 t.test('a broker alone works at its own level before it serves anybody', async t => {
@@ -102,18 +115,58 @@ t.test('a broker alone with a full disk serves after an upgrade, at the level th
 t.test('users cannot change it', async t => {
   const cluster = ready(3)
   const { id } = make(cluster)
-  const refused = { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage: `${name} is an internal topic: only the cluster itself makes and changes it` }
+  const refused = {
+    errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION,
+    errorMessage: `${name} is an internal topic: only the cluster itself makes and changes it`
+  }
   t.match(create(cluster, name), { errorCode: ErrorCode.TOPIC_ALREADY_EXISTS })
-  for (const topic of [{ name, id: null }, { name: null, id }]) t.match(asked(cluster, 2, { kind: 'delete-topics', topics: [topic] }).results, [refused])
-  t.match(asked(cluster, 2, { kind: 'create-partitions', topics: [{ name, count: 20, assignments: null }], validateOnly: false, timeoutMs: 0 }).results, [refused])
-  t.match(asked(cluster, 2, { kind: 'alter-configs', topics: [{ topic: name, replace: true, changes: [] }], validateOnly: false }).results, [refused])
-  t.match(asked(cluster, 2, { kind: 'alter-configs', topics: [{ topic: name, replace: false, changes: [{ name: 'ringmq.internal', operation: 'delete', value: null }] }], validateOnly: false }).results, [refused])
+  for (const topic of [{ name, id: null }, { name: null, id }]) {
+    t.match(asked(cluster, 2, { kind: 'delete-topics', topics: [topic] }).results, [refused])
+  }
+  t.match(
+    asked(cluster, 2, {
+      kind: 'create-partitions',
+      topics: [{ name, count: 20, assignments: null }],
+      validateOnly: false,
+      timeoutMs: 0
+    }).results,
+    [refused]
+  )
+  t.match(
+    asked(cluster, 2, {
+      kind: 'alter-configs',
+      topics: [{ topic: name, replace: true, changes: [] }],
+      validateOnly: false
+    }).results,
+    [refused]
+  )
+  t.match(
+    asked(cluster, 2, {
+      kind: 'alter-configs',
+      topics: [{
+        topic: name,
+        replace: false,
+        changes: [{ name: 'ringmq.internal', operation: 'delete', value: null }]
+      }],
+      validateOnly: false
+    }).results,
+    [refused]
+  )
   const reassign = (replicas: number[]): AnyMessage =>
-    asked(cluster, 2, { kind: 'alter-reassignments', partitions: [{ topic: name, partition: 0, replicas }], allowReplicationFactorChange: true }).results[0]
+    asked(cluster, 2, {
+      kind: 'alter-reassignments',
+      partitions: [{ topic: name, partition: 0, replicas }],
+      allowReplicationFactorChange: true
+    }).results[0]
   t.match(reassign([1, 2]), { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR })
   t.match(reassign([2, 3, 1]), { errorCode: 0 }, 'others, or in another order, they may be')
   t.equal(imageOf(cluster.node(1))!.partitions.length, 16)
-  const marked = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'mine', partitions: 1, replicas: 1, config: { 'ringmq.internal': 'groups' } }], validateOnly: false, timeoutMs: 5000 })
+  const marked = asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'mine', partitions: 1, replicas: 1, config: { 'ringmq.internal': 'groups' } }],
+    validateOnly: false,
+    timeoutMs: 5000
+  })
   t.match(marked.results, [{ errorCode: ErrorCode.INVALID_CONFIG }])
 })
 
@@ -157,7 +210,11 @@ t.test('a topic that a user gave its name, when that meant nothing, gets another
   const cluster = new Cluster({ founders: 1, alone: true, change: () => level2 })
   const { replica } = cluster.node(1)
   const old = { ...created(1, [[1], [1]]), name } as MetadataRecord
-  replica.entries.push({ batch: batchOf([old, { ...created(2, [[1]]), name: `${name}.user` } as MetadataRecord]), end: 2 as Offset, term: 1 as Term })
+  replica.entries.push({
+    batch: batchOf([old, { ...created(2, [[1]]), name: `${name}.user` } as MetadataRecord]),
+    end: 2 as Offset,
+    term: 1 as Term
+  })
   cluster.restart(1)
   cluster.elect(1)
   t.notOk(isInternal(imageOf(cluster.node(1))!))
@@ -169,14 +226,23 @@ t.test('a topic that a user gave its name, when that meant nothing, gets another
   t.ok(node.notes.some(note => note.startsWith('topic renamed')))
   cluster.restart(1)
   cluster.elect(1)
-  t.same([...node.topics.values()].map(topic => [topic.name, isInternal(topic)]).toSorted(), [[name, true], [`${name}.user`, false], [`${name}.user-2`, false]], 'also after a restart')
+  t.same([...node.topics.values()].map(topic => [topic.name, isInternal(topic)]).toSorted(), [
+    [name, true],
+    [`${name}.user`, false],
+    [`${name}.user-2`, false]
+  ], 'also after a restart')
 })
 
 t.test('users leave room for it, before it is there and afterwards', async t => {
   const cluster = new Cluster({ founders: 1, alone: true, change: () => level2 })
   cluster.elect(1)
   const fill = (partitions: number): AnyMessage =>
-    asked(cluster, 1, { kind: 'create-topics', topics: [{ name: `with-${partitions}`, partitions, replicas: 1, config: {} }], validateOnly: true, timeoutMs: 0 }).results[0]
+    asked(cluster, 1, {
+      kind: 'create-topics',
+      topics: [{ name: `with-${partitions}`, partitions, replicas: 1, config: {} }],
+      validateOnly: true,
+      timeoutMs: 0
+    }).results[0]
   t.match(fill(985), { errorCode: ErrorCode.INVALID_PARTITIONS })
   t.match(fill(984), { errorCode: 0 })
   make(cluster)
@@ -219,7 +285,8 @@ t.test('groups whose broker is upgraded last stay on the one that has them since
   cluster.elect(2)
   cluster.advance(10_000)
   let registrations = 0
-  cluster.carries = (from, _to, { request }) => from.id !== 1 || request?.kind !== 'register-broker' || ++registrations > 1
+  cluster.carries = (from, _to, { request }) =>
+    from.id !== 1 || request?.kind !== 'register-broker' || ++registrations > 1
   cluster.node(1).change = level2
   cluster.restart(1)
   cluster.advance(4000)
@@ -247,7 +314,12 @@ t.test('a broker that has groups to hand over gives them away to nobody else, no
   t.match(drain(), { errorCode: 0 })
   cluster.advance(5000)
   const partitions = [{ topic: name, partition: 0, replicas: [2] }]
-  const { results } = asked(cluster, 2, { kind: 'alter-reassignments', partitions, allowReplicationFactorChange: true, timeoutMs: 5000 })
+  const { results } = asked(cluster, 2, {
+    kind: 'alter-reassignments',
+    partitions,
+    allowReplicationFactorChange: true,
+    timeoutMs: 5000
+  })
   t.match(results, [{ errorCode: ErrorCode.INVALID_REQUEST }])
   cluster.advance(5000)
   t.match(imageOf(cluster.node(2)), { id, partitions: Array(16).fill({ replicas: [1] }) })

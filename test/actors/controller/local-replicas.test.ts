@@ -24,14 +24,29 @@ function setUp () {
   const reads: Array<(known: boolean, out: Outbox) => void> = []
   const replicas = new LocalReplicas({
     placer: {
-      place: (topic, wanted) => ({ run: () => { asked.push(`place ${Number(topic)}: ${wanted.map(({ partition }) => partition).join()}`); specs.push(...wanted) } }),
-      stop: (topic, partitions) => ({ run: () => { asked.push(`stop ${Number(topic)}: ${partitions.join()}`) } }),
-      remove: (topic, partitions) => ({ run: () => { asked.push(`remove ${Number(topic)}: ${partitions.join()}`) } })
+      place: (topic, wanted) => ({
+        run: () => {
+          asked.push(`place ${Number(topic)}: ${wanted.map(({ partition }) => partition).join()}`)
+          specs.push(...wanted)
+        }
+      }),
+      stop: (topic, partitions) => ({
+        run: () => {
+          asked.push(`stop ${Number(topic)}: ${partitions.join()}`)
+        }
+      }),
+      remove: (topic, partitions) => ({
+        run: () => {
+          asked.push(`remove ${Number(topic)}: ${partitions.join()}`)
+        }
+      })
     },
     self,
     peers: [links],
     state,
-    readMetadata: done => { reads.push(done) }
+    readMetadata: done => {
+      reads.push(done)
+    }
   })
   let told: Array<Message & Record<string, any>> = []
   let out = new KitOutbox(new ActorKit({ receive: () => {} }))
@@ -47,7 +62,9 @@ function setUp () {
     read (out: KitOutbox, known = true): void {
       for (const done of reads.splice(0)) done(known, out)
     },
-    get readsAsked () { return reads.length },
+    get readsAsked () {
+      return reads.length
+    },
     apply (record: MetadataRecord): void {
       const { topic, partitions, deleted } = state.apply(record)
       if (topic !== undefined) replicas.assigned(topic, partitions ?? [...topic.partitions.keys()], out)
@@ -63,16 +80,34 @@ function setUp () {
       return asked.splice(0)
     },
     /** By the last work. */
-    get told () { return told }
+    get told () {
+      return told
+    }
   }
 }
 
-const at = (number: number, ...partitions: number[]) => ({ topicId: topicId(number), partitions: partitions as PartitionIndex[] })
-const placed = (number: number, ...partitions: number[]) => ({ kind: 'partitions-placed', ...at(number, ...partitions), actors: partitions.map(partition => 100 + partition as ActorId) }) as const
-const stopped = (number: number, done: boolean, ...partitions: number[]) => ({ kind: 'partitions-stopped', ...at(number, ...partitions), stopped: done }) as const
-const removed = (number: number, done: boolean, ...partitions: number[]) => ({ kind: 'partitions-removed', ...at(number, ...partitions), removed: done }) as const
-const moved = (number: number, partition: number, ...replicas: number[]): MetadataRecord =>
-  ({ kind: 'partition-reassigned', id: topicId(number), partition: partition as PartitionIndex, replicas: members(...replicas), adding: [], removing: [] })
+const at = (number: number, ...partitions: number[]) => ({
+  topicId: topicId(number),
+  partitions: partitions as PartitionIndex[]
+})
+const placed = (number: number, ...partitions: number[]) =>
+  ({
+    kind: 'partitions-placed',
+    ...at(number, ...partitions),
+    actors: partitions.map(partition => 100 + partition as ActorId)
+  }) as const
+const stopped = (number: number, done: boolean, ...partitions: number[]) =>
+  ({ kind: 'partitions-stopped', ...at(number, ...partitions), stopped: done }) as const
+const removed = (number: number, done: boolean, ...partitions: number[]) =>
+  ({ kind: 'partitions-removed', ...at(number, ...partitions), removed: done }) as const
+const moved = (number: number, partition: number, ...replicas: number[]): MetadataRecord => ({
+  kind: 'partition-reassigned',
+  id: topicId(number),
+  partition: partition as PartitionIndex,
+  replicas: members(...replicas),
+  adding: [],
+  removing: []
+})
 
 t.test('a start does what the log asks for, and again what earlier starts may not have done', async t => {
   const s = setUp()
@@ -85,7 +120,9 @@ t.test('a start does what the log asks for, and again what earlier starts may no
   s.apply(moved(3, 1, 1, 2))
   t.same(s.asks(out => s.begin(out)).toSorted(), ['place 1: 2', 'place 3: 0,1', 'remove 1: 0', 'remove 2: 0'])
   t.same(s.specs.map(({ topic, partition, initial, voters }) => [topic, partition, initial, voters]), [
-    ['topic-1', 2, [3, 1], [3, 1]], ['topic-3', 0, [1], [1]], ['topic-3', 1, [], [1, 2]]
+    ['topic-1', 2, [3, 1], [3, 1]],
+    ['topic-3', 0, [1], [1]],
+    ['topic-3', 1, [], [1, 2]]
   ], 'who was away begins as a stranger')
 })
 
@@ -96,7 +133,8 @@ t.test('before the metadata log is known as far as it is committed, nothing is r
   t.same(s.asks(out => s.replicas.run(out)), ['place 1: 1'])
   t.equal(s.specs[0]!.mayBegin, false, 'only a log that is there already')
   s.asks(out => s.replicas.placed(placed(1, 1), out))
-  const settled = () => s.told.filter(({ kind }) => kind === 'partition-assigned').map(told => told.settled && told.certain)
+  const settled = () =>
+    s.told.filter(({ kind }) => kind === 'partition-assigned').map(told => told.settled && told.certain)
   t.same(settled(), [false], 'the group may have other voters by now')
   s.apply(moved(1, 1, 3))
   t.same(s.asks(() => {}), [], 'this may be long out of date')
@@ -186,7 +224,8 @@ t.test('what fails is tried again, as it is meant then', async t => {
   const s = setUp()
   s.asks(out => s.begin(out))
   s.asks(() => s.apply(created(1, [[1], [1], [1, 2]])))
-  const again = (...partitions: number[]) => s.asks(out => s.replicas.retry({ kind: 'retry-placement', ...at(1, ...partitions) }, out)).toSorted()
+  const again = (...partitions: number[]) =>
+    s.asks(out => s.replicas.retry({ kind: 'retry-placement', ...at(1, ...partitions) }, out)).toSorted()
   const failed = { kind: 'placement-failed', ...at(1, 0, 1, 2), reason: 'no room' } as const
   t.same(s.asks(out => s.replicas.failed(failed, out)), [], 'not at once')
   s.asks(() => s.apply(moved(1, 2, 2)))
@@ -215,7 +254,11 @@ t.test('before it is known what is committed nothing is removed, and no log begu
   t.same(s.specs.map(({ mayBegin }) => mayBegin), [false, false, false])
   t.same(s.asks(() => s.apply(moved(1, 1, 2))), [])
   t.same(s.asks(out => s.replicas.placed(placed(1, 0, 1), out)), [], 'it may have been given back since')
-  t.match(s.told.find(({ to }) => to === links), { placed: [{ actor: 100 }, { actor: 101 }] }, 'and then its group needs it')
+  t.match(
+    s.told.find(({ to }) => to === links),
+    { placed: [{ actor: 100 }, { actor: 101 }] },
+    'and then its group needs it'
+  )
   t.same(s.asks(out => s.replicas.failed({ kind: 'placement-failed', ...at(1, 2), reason: 'no log' }, out)), [])
   s.asks(() => s.apply(moved(1, 2, 2)))
   t.same(s.asks(out => s.replicas.retry({ kind: 'retry-placement', ...at(1, 2) }, out)), [])

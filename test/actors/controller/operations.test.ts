@@ -15,7 +15,12 @@ function asked (cluster: Cluster, id: number, request: Record<string, unknown>):
 }
 
 function create (cluster: Cluster, name: string, replicas: number, partitions = 3): TopicId {
-  return asked(cluster, 1, { kind: 'create-topics', topics: [{ name, partitions, replicas, config: {} }], validateOnly: false, timeoutMs: 5000 }).results[0].id
+  return asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name, partitions, replicas, config: {} }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0].id
 }
 
 const join = (cluster: Cluster, id: number, change: Parameters<typeof registration>[1] = {}, through = 2): AnyMessage =>
@@ -30,19 +35,33 @@ function joined (cluster: Cluster, id: number, change: Parameters<typeof registr
 }
 
 const reassign = (cluster: Cluster, partition: number, replicas: number[] | null, more: object = {}): AnyMessage =>
-  asked(cluster, 3, { kind: 'alter-reassignments', partitions: [{ topic: 'orders', partition, replicas }], allowReplicationFactorChange: true, ...more })
-const listed = (cluster: Cluster): AnyMessage[] => asked(cluster, 2, { kind: 'list-reassignments', partitions: null }).partitions
-const imageOf = (cluster: Cluster, id: number, topic: TopicId): Array<[number, number[]]> => shown(cluster.node(id).topics.get(topic))
+  asked(cluster, 3, {
+    kind: 'alter-reassignments',
+    partitions: [{ topic: 'orders', partition, replicas }],
+    allowReplicationFactorChange: true,
+    ...more
+  })
+const listed = (cluster: Cluster): AnyMessage[] =>
+  asked(cluster, 2, { kind: 'list-reassignments', partitions: null }).partitions
+const imageOf = (cluster: Cluster, id: number, topic: TopicId): Array<[number, number[]]> =>
+  shown(cluster.node(id).topics.get(topic))
 
 t.test('a broker joins through any member, and gets its numbers once', async t => {
   const cluster = Cluster.ready()
   const first = join(cluster, 4)
   t.match(first, { kind: 'joined', errorCode: 0, clusterId: 'cluster', nodeId: 4, member: 4, initialVoters: [1, 2, 3] })
-  t.same(first.peers.map(({ member, host }: AnyMessage) => [member, host]), [[1, 'raft-1'], [2, 'raft-2'], [3, 'raft-3']])
+  t.same(first.peers.map(({ member, host }: AnyMessage) => [member, host]), [
+    [1, 'raft-1'],
+    [2, 'raft-2'],
+    [3, 'raft-3']
+  ])
   t.match(join(cluster, 4, {}, 1), { errorCode: 0, nodeId: 4, member: 4 }, 'asked again, as an answer may be lost')
   t.match(join(cluster, 5), { nodeId: 5, member: 5 })
   t.ok(cluster.node(1).image!.brokers.find(({ nodeId }) => nodeId === 4)!.fenced, 'until it runs it gets nothing')
-  t.match(join(cluster, 4, { directoryId: 'other' }), { errorCode: ErrorCode.DUPLICATE_RESOURCE, errorMessage: /node_id broker-4/ }, 'two brokers of one name')
+  t.match(join(cluster, 4, { directoryId: 'other' }), {
+    errorCode: ErrorCode.DUPLICATE_RESOURCE,
+    errorMessage: /node_id broker-4/
+  }, 'two brokers of one name')
   cluster.add(4, 4, 4)
   cluster.advance(3000)
   t.notOk(cluster.node(2).image!.brokers.find(({ nodeId }) => nodeId === 4)!.fenced)
@@ -60,10 +79,20 @@ t.test('of brokers that hold as many partitions, the one with fewer bytes gets t
 
 t.test('what a stranger says is looked at first', async t => {
   const cluster = Cluster.ready()
-  for (const body of [{}, { ...registration(4), name: '../x' }, { ...registration(4), port: -1 }, { ...registration(4), features: null }, { ...registration(4), host: 7 }, { ...registration(4), raftHost: 'a\0b' }]) {
+  for (const body of [
+    {},
+    { ...registration(4), name: '../x' },
+    { ...registration(4), port: -1 },
+    { ...registration(4), features: null },
+    { ...registration(4), host: 7 },
+    { ...registration(4), raftHost: 'a\0b' }
+  ]) {
     t.match(asked(cluster, 1, { kind: 'join', body }), { errorCode: ErrorCode.INVALID_REQUEST })
   }
-  t.match(join(cluster, 4, { features: { min: 2, max: 3 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /feature levels 2 to 3/ })
+  t.match(join(cluster, 4, { features: { min: 2, max: 3 } }), {
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    errorMessage: /feature levels 2 to 3/
+  })
 })
 
 t.test('the first brokers after a lone founder become voters, later ones learn', async t => {
@@ -96,7 +125,9 @@ t.test('a partition moves: the replica that leaves goes when the others have eve
   cluster.settle()
   t.same(listed(cluster), [])
   t.notOk(cluster.node(1).files.has(`${id}-0`))
-  for (const node of cluster.nodes) t.match(node.topics.get(id)!.partitions[0], { replicas: [4, 2, 3], adding: [], removing: [], isr: [4, 2, 3] })
+  for (const node of cluster.nodes) {
+    t.match(node.topics.get(id)!.partitions[0], { replicas: [4, 2, 3], adding: [], removing: [], isr: [4, 2, 3] })
+  }
   t.equal(cluster.node(1).topics.get(id)!.partitions[0]!.actor, -1, 'nothing of it runs there')
   t.notOk(cluster.node(1).groups.has(`${id}-0`))
 })
@@ -104,16 +135,39 @@ t.test('a partition moves: the replica that leaves goes when the others have eve
 t.test('a move that is taken back, and what cannot be moved', async t => {
   const cluster = Cluster.ready()
   joined(cluster, 4)
-  const id = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }], validateOnly: false, timeoutMs: 5000 }).results[0].id
+  const id = asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0].id
   t.match(reassign(cluster, 0, null), { results: [{ errorCode: ErrorCode.NO_REASSIGNMENT_IN_PROGRESS }] })
   t.match(reassign(cluster, 7, [1]), { results: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] })
-  t.match(reassign(cluster, 0, [1, 9]), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: /no broker 9/ }] })
+  t.match(reassign(cluster, 0, [1, 9]), {
+    results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: /no broker 9/ }]
+  })
   t.match(reassign(cluster, 0, [1, 1]), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT }] })
   t.match(reassign(cluster, 0, []), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT }] })
-  asked(cluster, 1, { kind: 'alter-configs', topics: [{ topic: 'orders', replace: true, changes: [{ name: 'min.insync.replicas', operation: 'set', value: '2' }] }], validateOnly: false })
-  t.match(reassign(cluster, 0, [1]), { results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: /min.insync.replicas/ }] })
-  asked(cluster, 1, { kind: 'alter-configs', topics: [{ topic: 'orders', replace: true, changes: [] }], validateOnly: false })
-  t.match(reassign(cluster, 0, [1, 2], { allowReplicationFactorChange: false }), { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR }] })
+  asked(cluster, 1, {
+    kind: 'alter-configs',
+    topics: [{
+      topic: 'orders',
+      replace: true,
+      changes: [{ name: 'min.insync.replicas', operation: 'set', value: '2' }]
+    }],
+    validateOnly: false
+  })
+  t.match(reassign(cluster, 0, [1]), {
+    results: [{ errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: /min.insync.replicas/ }]
+  })
+  asked(cluster, 1, {
+    kind: 'alter-configs',
+    topics: [{ topic: 'orders', replace: true, changes: [] }],
+    validateOnly: false
+  })
+  t.match(reassign(cluster, 0, [1, 2], { allowReplicationFactorChange: false }), {
+    results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR }]
+  })
   const group = cluster.groups.at(id, 0)
   group.frozen = true
   reassign(cluster, 0, [4])
@@ -131,17 +185,56 @@ t.test('a move that is taken back, and what cannot be moved', async t => {
 t.test('a move goes on under another active controller, and an old word about it ends nothing', async t => {
   const cluster = Cluster.ready()
   joined(cluster, 4)
-  const id = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }], validateOnly: false, timeoutMs: 5000 }).results[0].id
+  const id = asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0].id
   const group = cluster.groups.at(id, 0)
   group.frozen = true
   reassign(cluster, 0, [4, 2, 3])
   cluster.elect(2)
   // From before the move was meant, when the voters happened to be the same.
   for (const generation of [-1, 0]) {
-    cluster.node(2).feed({ kind: 'controller-in', from: 1, body: { kind: 'leaders-told', leaders: [{ topicId: id, partition: 0, term: group.term, leader: 1, inSync: [1], voters: [4, 2, 3], joint: false, generation, saidAt: 1e9 }] } })
+    cluster.node(2).feed({
+      kind: 'controller-in',
+      from: 1,
+      body: {
+        kind: 'leaders-told',
+        leaders: [{
+          topicId: id,
+          partition: 0,
+          term: group.term,
+          leader: 1,
+          inSync: [1],
+          voters: [4, 2, 3],
+          joint: false,
+          generation,
+          saidAt: 1e9
+        }]
+      }
+    })
   }
   // And of somebody who does not lead it.
-  cluster.node(2).feed({ kind: 'controller-in', from: 3, body: { kind: 'leaders-told', leaders: [{ topicId: id, partition: 0, term: 99, leader: 1, inSync: [1], voters: [4, 2, 3], joint: false, generation: 1, saidAt: 1e9 }] } })
+  cluster.node(2).feed({
+    kind: 'controller-in',
+    from: 3,
+    body: {
+      kind: 'leaders-told',
+      leaders: [{
+        topicId: id,
+        partition: 0,
+        term: 99,
+        leader: 1,
+        inSync: [1],
+        voters: [4, 2, 3],
+        joint: false,
+        generation: 1,
+        saidAt: 1e9
+      }]
+    }
+  })
   cluster.advance(2000)
   t.equal(listed(cluster).length, 1)
   group.frozen = false
@@ -154,7 +247,12 @@ t.test('a move goes on under another active controller, and an old word about it
 
 t.test('a broker that the active controller alone cannot reach: others lead what it led', async t => {
   const cluster = Cluster.ready()
-  const { id } = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 2, replicas: 3, config: {}, assignments: [[3, 2, 1], [3, 1, 2]] }], validateOnly: false, timeoutMs: 5000 }).results[0]
+  const { id } = asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'orders', partitions: 2, replicas: 3, config: {}, assignments: [[3, 2, 1], [3, 1, 2]] }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0]
   const terms = [0, 1].map(partition => cluster.groups.at(id, partition).term)
   cluster.carries = (from, to) => from.id + to.id !== 4
   cluster.advance(20_000)
@@ -166,7 +264,18 @@ t.test('a broker that the active controller alone cannot reach: others lead what
 
 t.test('a controller that was paused leaves all leaders where they are', async t => {
   const cluster = Cluster.ready()
-  const { id } = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 3, replicas: 3, config: {}, assignments: [[1, 2, 3], [2, 3, 1], [3, 1, 2]] }], validateOnly: false, timeoutMs: 5000 }).results[0]
+  const { id } = asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{
+      name: 'orders',
+      partitions: 3,
+      replicas: 3,
+      config: {},
+      assignments: [[1, 2, 3], [2, 3, 1], [3, 1, 2]]
+    }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0]
   const leaders = (): number[] => [0, 1, 2].map(partition => cluster.groups.at(id, partition).leader)
   t.same(leaders(), [1, 2, 3])
   cluster.carries = (_from, to) => to.id !== 1
@@ -181,13 +290,32 @@ t.test('a controller that was paused leaves all leaders where they are', async t
 t.test('a move that is sent elsewhere in the moment of its arrival has not arrived', async t => {
   const cluster = Cluster.ready()
   joined(cluster, 4)
-  const id = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }], validateOnly: false, timeoutMs: 5000 }).results[0].id
+  const id = asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
+    validateOnly: false,
+    timeoutMs: 5000
+  }).results[0].id
   const group = cluster.groups.at(id, 0)
   group.frozen = true
   reassign(cluster, 0, [1, 2, 4])
   // In one turn of the active controller.
-  cluster.node(1).feed({ kind: 'leader-elected', topicId: id, partition: 0, term: group.term, leader: 1, inSync: [1, 2, 4], voters: [1, 2, 4], joint: false, generation: 1 })
-  cluster.node(1).ask({ kind: 'alter-reassignments', partitions: [{ topic: 'orders', partition: 0, replicas: [2, 3, 4] }], allowReplicationFactorChange: true })
+  cluster.node(1).feed({
+    kind: 'leader-elected',
+    topicId: id,
+    partition: 0,
+    term: group.term,
+    leader: 1,
+    inSync: [1, 2, 4],
+    voters: [1, 2, 4],
+    joint: false,
+    generation: 1
+  })
+  cluster.node(1).ask({
+    kind: 'alter-reassignments',
+    partitions: [{ topic: 'orders', partition: 0, replicas: [2, 3, 4] }],
+    allowReplicationFactorChange: true
+  })
   cluster.settle()
   t.same(listed(cluster), [{ topic: 'orders', partition: 0, replicas: [2, 3, 4, 1], adding: [4], removing: [1] }])
   t.ok(cluster.node(1).files.has(`${id}-0`))
@@ -197,7 +325,11 @@ t.test('a broker whose disk was erased comes back as another member, and gets it
   const cluster = Cluster.ready()
   const id = create(cluster, 'orders', 3)
   const before = imageOf(cluster, 1, id)
-  t.match(join(cluster, 3, { directoryId: 'new' }), { errorCode: ErrorCode.DUPLICATE_RESOURCE }, 'while the old one is there')
+  t.match(
+    join(cluster, 3, { directoryId: 'new' }),
+    { errorCode: ErrorCode.DUPLICATE_RESOURCE },
+    'while the old one is there'
+  )
   cluster.stop(3)
   cluster.advance(7000) // it is given up with its session
   const { nodeId, member } = join(cluster, 3, { directoryId: 'new' })
@@ -231,19 +363,29 @@ t.test('also while another broker is down: nothing is given up, and all goes on 
 
 t.test('draining a broker moves everything away; then it can be struck off', async t => {
   const cluster = Cluster.ready()
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 9, drain: true }), { errorCode: ErrorCode.BROKER_NOT_AVAILABLE })
+  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 9, drain: true }), {
+    errorCode: ErrorCode.BROKER_NOT_AVAILABLE
+  })
   const id = create(cluster, 'orders', 3)
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: /2 other brokers/ })
+  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), {
+    errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
+    errorMessage: /2 other brokers/
+  })
   joined(cluster, 4)
   t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: 0, partitionsLeft: 3 })
   cluster.advance(3000)
   t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: true }), { errorCode: 0, partitionsLeft: 0 })
   t.equal(cluster.node(1).partitions.size, 0)
-  for (const [leader, replicas] of imageOf(cluster, 2, id)) t.ok(!replicas.includes(1) && leader !== 1 && replicas.length === 3)
+  for (const [leader, replicas] of imageOf(cluster, 2, id)) {
+    t.ok(!replicas.includes(1) && leader !== 1 && replicas.length === 3)
+  }
   t.same(cluster.metadata, { voters: [4, 2, 3], outgoing: [], learners: [1] })
   const other = create(cluster, 'more', 3, 2)
   t.ok(imageOf(cluster, 2, other).every(([, replicas]) => !replicas.includes(1)), 'nothing new comes to it')
-  t.match(asked(cluster, 2, { kind: 'remove-broker', nodeId: 1 }), { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: /running/ })
+  t.match(asked(cluster, 2, { kind: 'remove-broker', nodeId: 1 }), {
+    errorCode: ErrorCode.INVALID_REQUEST,
+    errorMessage: /running/
+  })
   cluster.elect(2)
   cluster.stop(1)
   cluster.advance(7000)
@@ -253,15 +395,33 @@ t.test('draining a broker moves everything away; then it can be struck off', asy
   t.same(cluster.node(2).image!.brokers.map(({ nodeId }) => nodeId), [2, 3, 4])
   t.same(cluster.metadata, { voters: [4, 2, 3], outgoing: [], learners: [] })
   t.same(cluster.node(2).peers.map(({ member }) => member), [3, 4])
-  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: false }), { errorCode: ErrorCode.BROKER_NOT_AVAILABLE })
+  t.match(asked(cluster, 2, { kind: 'drain-broker', nodeId: 1, drain: false }), {
+    errorCode: ErrorCode.BROKER_NOT_AVAILABLE
+  })
 })
 
 t.test('a broker that is drained no more takes partitions again', async t => {
   const cluster = Cluster.ready()
   asked(cluster, 2, { kind: 'drain-broker', nodeId: 3, drain: true })
-  t.match(asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'x', partitions: 1, replicas: 3, config: {} }], validateOnly: false, timeoutMs: 100 }), { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR }] })
+  t.match(
+    asked(cluster, 1, {
+      kind: 'create-topics',
+      topics: [{ name: 'x', partitions: 1, replicas: 3, config: {} }],
+      validateOnly: false,
+      timeoutMs: 100
+    }),
+    { results: [{ errorCode: ErrorCode.INVALID_REPLICATION_FACTOR }] }
+  )
   asked(cluster, 2, { kind: 'drain-broker', nodeId: 3, drain: false })
-  t.match(asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'x', partitions: 1, replicas: 3, config: {} }], validateOnly: false, timeoutMs: 100 }), { results: [{ errorCode: 0 }] })
+  t.match(
+    asked(cluster, 1, {
+      kind: 'create-topics',
+      topics: [{ name: 'x', partitions: 1, replicas: 3, config: {} }],
+      validateOnly: false,
+      timeoutMs: 100
+    }),
+    { results: [{ errorCode: 0 }] }
+  )
 })
 
 t.test('preferred leaders lead again a while after a broker is back', async t => {
@@ -279,13 +439,18 @@ t.test('preferred leaders lead again a while after a broker is back', async t =>
 t.test('elections that are asked for', async t => {
   const cluster = Cluster.ready()
   const id = create(cluster, 'orders', 3)
-  const elect = (partitions: object[] | null, preferred = true): AnyMessage => asked(cluster, 2, { kind: 'elect-leaders', preferred, partitions, timeoutMs: 2000 })
+  const elect = (partitions: object[] | null, preferred = true): AnyMessage =>
+    asked(cluster, 2, { kind: 'elect-leaders', preferred, partitions, timeoutMs: 2000 })
   t.match(elect([{ topic: 'orders', partition: 0 }, { topic: 'none', partition: 0 }]), {
-    errorCode: 0, results: [{ errorCode: ErrorCode.ELECTION_NOT_NEEDED }, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }]
+    errorCode: 0,
+    results: [{ errorCode: ErrorCode.ELECTION_NOT_NEEDED }, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }]
   })
   t.match(elect(null), { errorCode: 0, results: [] })
-  t.match(elect([{ topic: 'orders', partition: 0 }], false), { results: [{ errorCode: ErrorCode.ELECTION_NOT_NEEDED }] }, 'unclean, and there is a leader')
-  const transfer = (partition: number, to: number): AnyMessage => asked(cluster, 3, { kind: 'transfer-leaders', partitions: [{ topic: 'orders', partition, to }], timeoutMs: 2000 })
+  t.match(elect([{ topic: 'orders', partition: 0 }], false), {
+    results: [{ errorCode: ErrorCode.ELECTION_NOT_NEEDED }]
+  }, 'unclean, and there is a leader')
+  const transfer = (partition: number, to: number): AnyMessage =>
+    asked(cluster, 3, { kind: 'transfer-leaders', partitions: [{ topic: 'orders', partition, to }], timeoutMs: 2000 })
   const [leader, replicas] = imageOf(cluster, 1, id)[0]!
   const to = replicas.find(node => node !== leader)!
   t.match(transfer(0, to), { results: [{ errorCode: 0 }] })
@@ -299,7 +464,11 @@ t.test('elections that are asked for', async t => {
   // The leader hears nothing of it.
   cluster.groups.at(id, 1).frozen = true
   const other = imageOf(cluster, 1, id)[1]![1][1]!
-  const late = cluster.node(3).ask({ kind: 'transfer-leaders', partitions: [{ topic: 'orders', partition: 1, to: other }], timeoutMs: 2000 })
+  const late = cluster.node(3).ask({
+    kind: 'transfer-leaders',
+    partitions: [{ topic: 'orders', partition: 1, to: other }],
+    timeoutMs: 2000
+  })
   cluster.advance(1000)
   t.equal(cluster.node(3).answer(late), undefined)
   cluster.advance(2000)
@@ -313,9 +482,17 @@ t.test('a leader whose preferred replica is not in sync keeps leading', async t 
   if (preferred === 1) cluster.elect(2)
   cluster.stop(preferred)
   const through = preferred === 2 ? 3 : 2
-  t.match(asked(cluster, through, { kind: 'elect-leaders', preferred: true, partitions: [{ topic: 'orders', partition: 0 }], timeoutMs: 1000 }), {
-    results: [{ errorCode: ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE }]
-  })
+  t.match(
+    asked(cluster, through, {
+      kind: 'elect-leaders',
+      preferred: true,
+      partitions: [{ topic: 'orders', partition: 0 }],
+      timeoutMs: 1000
+    }),
+    {
+      results: [{ errorCode: ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE }]
+    }
+  )
 })
 
 t.test('a broker that is about to stop leads nothing any more, and nothing comes back to it', async t => {
@@ -327,12 +504,21 @@ t.test('a broker that is about to stop leads nothing any more, and nothing comes
   const correlation = node.ask({ kind: 'broker-leaving', timeoutMs: 10_000 })
   cluster.advance(300)
   t.match(node.answer(correlation), { kind: 'broker-left', partitionsLeft: 0, partitionsGiven: led })
-  t.match(asked(cluster, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }), { partitionsGiven: led }, 'each thread asks, and hears the same')
+  t.match(
+    asked(cluster, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }),
+    { partitionsGiven: led },
+    'each thread asks, and hears the same'
+  )
   t.ok(imageOf(cluster, 2, id).every(([leader]) => leader === 2 || leader === 3))
   t.not(cluster.leader!.id, 1, 'the metadata group has another leader too')
   cluster.advance(20_000)
   t.ok(imageOf(cluster, 2, id).every(([leader]) => leader !== 1))
-  const more = asked(cluster, 2, { kind: 'create-topics', topics: [{ name: 'x', partitions: 2, replicas: 2, config: {} }], validateOnly: false, timeoutMs: 5000 })
+  const more = asked(cluster, 2, {
+    kind: 'create-topics',
+    topics: [{ name: 'x', partitions: 2, replicas: 2, config: {} }],
+    validateOnly: false,
+    timeoutMs: 5000
+  })
   t.ok(imageOf(cluster, 2, more.results[0].id).every(([, replicas]) => !replicas.includes(1)))
 })
 
@@ -344,7 +530,9 @@ t.test('brokers that stop together hand over to those that stay', async t => {
     return { node, correlation: node.ask({ kind: 'broker-leaving', timeoutMs: 3000 }) }
   })
   cluster.advance(2500)
-  for (const { node, correlation } of leaving) t.match(node.answer(correlation), { kind: 'broker-left', partitionsLeft: 0 })
+  for (const { node, correlation } of leaving) {
+    t.match(node.answer(correlation), { kind: 'broker-left', partitionsLeft: 0 })
+  }
   t.ok(imageOf(cluster, 3, id).every(([leader]) => leader === 3))
   t.equal(cluster.leader!.id, 3)
 })
@@ -354,8 +542,17 @@ t.test('a broker that nobody can stand in for stops all the same', async t => {
   const id = create(cluster, 'orders', 3, 6)
   const alone = new Cluster({ founders: 1, alone: true })
   alone.elect(1)
-  asked(alone, 1, { kind: 'create-topics', topics: [{ name: 'x', partitions: 3, replicas: 1, config: {} }], validateOnly: false, timeoutMs: 5000 })
-  t.match(asked(alone, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }), { kind: 'broker-left', partitionsLeft: 0, partitionsGiven: 0 })
+  asked(alone, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'x', partitions: 3, replicas: 1, config: {} }],
+    validateOnly: false,
+    timeoutMs: 5000
+  })
+  t.match(asked(alone, 1, { kind: 'broker-leaving', timeoutMs: 10_000 }), {
+    kind: 'broker-left',
+    partitionsLeft: 0,
+    partitionsGiven: 0
+  })
   for (let partition = 0; partition < 6; partition++) cluster.groups.at(id, partition).frozen = true
   const correlation = cluster.node(1).ask({ kind: 'broker-leaving', timeoutMs: 3000 })
   cluster.advance(2500)
@@ -368,7 +565,8 @@ t.test('the feature level rises when all brokers can do more, and never falls', 
   const cluster = Cluster.ready({ change: id => ({ features: { min: 1, max: id === 3 ? 2 : 3 } }) })
   cluster.advance(2000)
   for (const node of cluster.nodes) t.equal(node.image!.featureLevel, 2)
-  const finalize = (level: number, validateOnly = false): AnyMessage => asked(cluster, 2, { kind: 'finalize-feature', level, validateOnly })
+  const finalize = (level: number, validateOnly = false): AnyMessage =>
+    asked(cluster, 2, { kind: 'finalize-feature', level, validateOnly })
   t.match(finalize(3), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, level: 2, errorMessage: /broker-3/ })
   t.match(finalize(1), { errorCode: ErrorCode.INVALID_UPDATE_VERSION })
   t.match(finalize(2), { errorCode: 0, level: 2 })
@@ -389,9 +587,15 @@ t.test('a program that is older than the feature level of its cluster stops wher
   cluster.restart(1)
   cluster.elect(2)
   cluster.advance(3000)
-  for (const id of [1, 2]) t.equal(cluster.node(id).image!.featureLevel, 2, 'that one is down keeps nobody, it was seen to be new enough')
+  for (const id of [1, 2]) {
+    t.equal(cluster.node(id).image!.featureLevel, 2, 'that one is down keeps nobody, it was seen to be new enough')
+  }
   cluster.node(3).change = range(1)
-  const tooOld = { name: 'TooOld', message: 'broker broker-3 works at feature levels 1 to 1; the cluster is at 2, for good: start a program of a newer version on this data_dir' }
+  const tooOld = {
+    name: 'TooOld',
+    message:
+      'broker broker-3 works at feature levels 1 to 1; the cluster is at 2, for good: start a program of a newer version on this data_dir'
+  }
   t.throws(() => {
     cluster.restart(3)
     cluster.advance(3000)
@@ -415,7 +619,11 @@ t.test('a broker that moves to another address is found there', async t => {
 t.test('nobody registers for another one', async t => {
   const cluster = Cluster.ready()
   const register = { kind: 'register-broker', nodeId: 2, member: 2, body: registration(2, { host: 'evil' }) }
-  cluster.node(1).feed({ kind: 'controller-in', from: 3, body: { kind: 'forward', life: 1, number: 1, request: register } })
+  cluster.node(1).feed({
+    kind: 'controller-in',
+    from: 3,
+    body: { kind: 'forward', life: 1, number: 1, request: register }
+  })
   cluster.settle()
   t.match(cluster.node(1).image!.brokers[1], { host: 'host-2' })
 })
@@ -426,7 +634,12 @@ t.test('a leader that is asked to hand over is not asked again at once: asking k
   const group = cluster.groups.at(id, 0)
   group.frozen = true
   let asked = 0
-  Object.defineProperty(group, 'transferTo', { get: () => 0, set: () => { asked++ } })
+  Object.defineProperty(group, 'transferTo', {
+    get: () => 0,
+    set: () => {
+      asked++
+    }
+  })
   cluster.node(group.leader).ask({ kind: 'broker-leaving', timeoutMs: 4000 })
   cluster.advance(1000)
   t.equal(asked, 1)
@@ -441,8 +654,15 @@ t.test('a folder that was replaced speaks for its node no more', async t => {
   const { nodeId, member } = join(cluster, 3, { directoryId: 'new' })
   cluster.add(3, nodeId, member, { directoryId: 'new' })
   cluster.advance(2000)
-  cluster.node(1).feed({ kind: 'controller-in', from: 3, body: { kind: 'broker-beat', leaving: true, ready: true, bytes: 0 } })
-  t.match(asked(cluster, 1, { kind: 'describe-quorum' }).brokers.find(({ nodeId }: AnyMessage) => nodeId === 3), { leaving: false, member: 4 })
+  cluster.node(1).feed({
+    kind: 'controller-in',
+    from: 3,
+    body: { kind: 'broker-beat', leaving: true, ready: true, bytes: 0 }
+  })
+  t.match(asked(cluster, 1, { kind: 'describe-quorum' }).brokers.find(({ nodeId }: AnyMessage) => nodeId === 3), {
+    leaving: false,
+    member: 4
+  })
 })
 
 for (const restarts of [false, true]) {
@@ -450,15 +670,32 @@ for (const restarts of [false, true]) {
     const cluster = Cluster.ready()
     const three = cluster.node(3)
     const move = (...replicas: number[]): void => {
-      t.match(asked(cluster, 1, { kind: 'alter-reassignments', partitions: [{ topic: 'orders', partition: 0, replicas }], allowReplicationFactorChange: true }), { results: [{ errorCode: 0 }] })
+      t.match(
+        asked(cluster, 1, {
+          kind: 'alter-reassignments',
+          partitions: [{ topic: 'orders', partition: 0, replicas }],
+          allowReplicationFactorChange: true
+        }),
+        { results: [{ errorCode: 0 }] }
+      )
       cluster.advance(2000)
     }
-    const { id } = asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }], validateOnly: false, timeoutMs: 5000 }).results[0]
+    const { id } = asked(cluster, 1, {
+      kind: 'create-topics',
+      topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
+      validateOnly: false,
+      timeoutMs: 5000
+    }).results[0]
     cluster.advance(2000)
     // Its disk is slow: what it replays ends where the test says.
     let end = three.replica.highWatermark
     let replayable = Infinity
-    Object.defineProperty(three.replica, 'highWatermark', { get: () => Math.min(end, replayable), set: value => { end = value } })
+    Object.defineProperty(three.replica, 'highWatermark', {
+      get: () => Math.min(end, replayable),
+      set: value => {
+        end = value
+      }
+    })
     replayable = end
     move(1, 2)
     const outAt = cluster.node(1).replica.highWatermark
@@ -486,15 +723,33 @@ t.test('a new folder of a broker that was ready a moment ago is fenced until it 
   cluster.stop(3)
   cluster.advance(7000)
   t.match(join(cluster, 3, { directoryId: 'folder-3b', host: 'host-3b' }, 1), { errorCode: 0, nodeId: 3, member: 4 })
-  t.match(cluster.node(1).image!.brokers.find(({ nodeId }) => nodeId === 3), { member: 4, host: 'host-3b', fenced: true })
+  t.match(cluster.node(1).image!.brokers.find(({ nodeId }) => nodeId === 3), {
+    member: 4,
+    host: 'host-3b',
+    fenced: true
+  })
 })
 
 t.test('leaders that are asked for twice in one request are told of twice', async t => {
   const cluster = Cluster.ready()
-  asked(cluster, 1, { kind: 'create-topics', topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }], validateOnly: false, timeoutMs: 5000 })
-  asked(cluster, 1, { kind: 'transfer-leaders', partitions: [{ topic: 'orders', partition: 0, to: 2 }], timeoutMs: 5000 })
+  asked(cluster, 1, {
+    kind: 'create-topics',
+    topics: [{ name: 'orders', partitions: 1, replicas: 3, config: {}, assignments: [[1, 2, 3]] }],
+    validateOnly: false,
+    timeoutMs: 5000
+  })
+  asked(cluster, 1, {
+    kind: 'transfer-leaders',
+    partitions: [{ topic: 'orders', partition: 0, to: 2 }],
+    timeoutMs: 5000
+  })
   const orders = { topic: 'orders', partition: 0 }
-  const correlation = cluster.node(1).ask({ kind: 'elect-leaders', preferred: true, partitions: [orders, orders], timeoutMs: 5000 })
+  const correlation = cluster.node(1).ask({
+    kind: 'elect-leaders',
+    preferred: true,
+    partitions: [orders, orders],
+    timeoutMs: 5000
+  })
   cluster.settle()
   cluster.advance(1000)
   t.match(cluster.node(1).answer(correlation), { results: [{ errorCode: 0 }, { errorCode: 0 }] })

@@ -24,23 +24,55 @@ export function batchOf (records: readonly MetadataRecord[], offset = 0): Uint8A
 
 export function registration (id: number, change: Partial<BrokerRegistration> = {}): BrokerRegistration {
   return {
-    name: `broker-${id}`, directoryId: `folder-${id}`, host: `host-${id}`, port: 9092, raftHost: `raft-${id}`, raftPort: 9093, rack: null, features: { min: 1, max: 1 }, ...change
+    name: `broker-${id}`,
+    directoryId: `folder-${id}`,
+    host: `host-${id}`,
+    port: 9092,
+    raftHost: `raft-${id}`,
+    raftPort: 9093,
+    rack: null,
+    features: { min: 1, max: 1 },
+    ...change
   }
 }
 
 export function founder (id: number): Founder {
-  return { member: member(id), nodeId: node(id), nodeName: `broker-${id}`, directoryId: `folder-${id}`, host: `raft-${id}`, port: 9093 }
+  return {
+    member: member(id),
+    nodeId: node(id),
+    nodeName: `broker-${id}`,
+    directoryId: `folder-${id}`,
+    host: `raft-${id}`,
+    port: 9093
+  }
 }
 
 export const founders = (count: number): Founder[] => Array.from({ length: count }, (_, index) => founder(index + 1))
 
 export function registered (id: number, change: Partial<BrokerRegistered> = {}): BrokerRegistered {
-  return { kind: 'broker-registered', nodeId: node(id), member: member(id), ...registration(id), fenced: false, ...change }
+  return {
+    kind: 'broker-registered',
+    nodeId: node(id),
+    member: member(id),
+    ...registration(id),
+    fenced: false,
+    ...change
+  }
 }
 
-export function created (number: number, assignments: readonly number[][], config: Record<string, string> = {}): MetadataRecord {
+export function created (
+  number: number,
+  assignments: readonly number[][],
+  config: Record<string, string> = {}
+): MetadataRecord {
   return {
-    kind: 'topic-created', name: `topic-${number}`, id: topicId(number), partitions: assignments.length, replicas: assignments[0]!.length, config, assignments: assignments as unknown as MemberId[][]
+    kind: 'topic-created',
+    name: `topic-${number}`,
+    id: topicId(number),
+    partitions: assignments.length,
+    replicas: assignments[0]!.length,
+    config,
+    assignments: assignments as unknown as MemberId[][]
   }
 }
 
@@ -63,9 +95,14 @@ export function randomRecord (state: MetadataState, chance: Chance, brokers: num
       while (state.topics.has(topicId(number)) || state.topicByName(`topic-${number}`) !== undefined) number++
       return created(number, Array.from({ length: 1 + Math.floor(chance.next() * 4) }, () => some()))
     }
-    case 2: return topic === undefined ? undefined : { kind: 'topic-deleted', id: topic.id }
-    case 3: return topic === undefined ? undefined : { kind: 'partitions-added', id: topic.id, assignments: [some()] }
-    case 4: return topic === undefined ? undefined : { kind: 'topic-config-changed', id: topic.id, config: { 'retention.ms': String(chance.uint32()) } }
+    case 2:
+      return topic === undefined ? undefined : { kind: 'topic-deleted', id: topic.id }
+    case 3:
+      return topic === undefined ? undefined : { kind: 'partitions-added', id: topic.id, assignments: [some()] }
+    case 4:
+      return topic === undefined
+        ? undefined
+        : { kind: 'topic-config-changed', id: topic.id, config: { 'retention.ms': String(chance.uint32()) } }
     case 5:
     case 6: {
       if (topic === undefined) return undefined
@@ -75,17 +112,33 @@ export function randomRecord (state: MetadataState, chance: Chance, brokers: num
     case 7:
     case 8: {
       const [moving] = [...state.moving()]
-      return moving === undefined ? undefined : arrive({ id: moving.topic.id, partition: moving.partition }, moving.assignment)
+      return moving === undefined
+        ? undefined
+        : arrive({ id: moving.topic.id, partition: moving.partition }, moving.assignment)
     }
     case 9: {
       const [moving] = [...state.moving()]
-      return moving === undefined ? undefined : moveBack({ id: moving.topic.id, partition: moving.partition }, moving.assignment)
+      return moving === undefined
+        ? undefined
+        : moveBack({ id: moving.topic.id, partition: moving.partition }, moving.assignment)
     }
-    case 10: return registered(nodeId, chance.next() < 0.3 ? { member: state.memberNext, directoryId: `folder-${chance.uint32()}` } : { member: state.memberOf(nodeId) ?? member(nodeId), port: 1 + Math.floor(chance.next() * 60000) })
-    case 11: return { kind: chance.next() < 0.5 ? 'broker-fenced' : 'broker-unfenced', nodeId }
-    case 12: return { kind: 'broker-draining', nodeId, draining: chance.next() < 0.5 }
-    case 13: return topic === undefined ? undefined : { kind: 'topic-renamed', id: topic.id, name: `renamed-${chance.uint32()}` }
-    default: return { kind: 'producer-ids-reserved', end: state.producerIdEnd + 1000 }
+    case 10:
+      return registered(
+        nodeId,
+        chance.next() < 0.3
+          ? { member: state.memberNext, directoryId: `folder-${chance.uint32()}` }
+          : { member: state.memberOf(nodeId) ?? member(nodeId), port: 1 + Math.floor(chance.next() * 60000) }
+      )
+    case 11:
+      return { kind: chance.next() < 0.5 ? 'broker-fenced' : 'broker-unfenced', nodeId }
+    case 12:
+      return { kind: 'broker-draining', nodeId, draining: chance.next() < 0.5 }
+    case 13:
+      return topic === undefined
+        ? undefined
+        : { kind: 'topic-renamed', id: topic.id, name: `renamed-${chance.uint32()}` }
+    default:
+      return { kind: 'producer-ids-reserved', end: state.producerIdEnd + 1000 }
   }
 }
 

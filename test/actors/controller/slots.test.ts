@@ -17,33 +17,57 @@ function asked (cluster: Cluster, node: BrokerNode, request: Record<string, unkn
 
 function withTopic (options: ConstructorParameters<typeof Cluster>[0] = {}): { cluster: Cluster, topicId: TopicId } {
   const cluster = Cluster.ready({ change: () => level(slotsLevel), ...options })
-  const { results } = asked(cluster, cluster.node(1), { kind: 'create-topics', topics: [{ name: 'orders', partitions: 3, replicas: 3, config: {} }], validateOnly: false, timeoutMs: 5000 })
+  const { results } = asked(cluster, cluster.node(1), {
+    kind: 'create-topics',
+    topics: [{ name: 'orders', partitions: 3, replicas: 3, config: {} }],
+    validateOnly: false,
+    timeoutMs: 5000
+  })
   return { cluster, topicId: results[0].id }
 }
 
-const assign = (topicId: TopicId, slots: readonly number[]): Record<string, unknown> => ({ kind: 'assign-slots', topicId, slots })
+const assign = (topicId: TopicId, slots: readonly number[]): Record<string, unknown> => ({
+  kind: 'assign-slots',
+  topicId,
+  slots
+})
 
 t.test('slots are spread evenly, and every broker knows them', async t => {
   const { cluster, topicId } = withTopic()
   const slots = Array.from({ length: 300 }, (_, i) => i * 13)
   const answers = [1, 2, 3].map(id => asked(cluster, cluster.node(id), assign(topicId, slots.slice(0, id * 100))))
   const { partitions } = answers[2]!
-  for (const [i, answer] of answers.entries()) t.match(answer, { errorCode: 0, partitions: partitions.slice(0, (i + 1) * 100) })
+  for (const [i, answer] of answers.entries()) {
+    t.match(answer, { errorCode: 0, partitions: partitions.slice(0, (i + 1) * 100) })
+  }
   for (const { topics } of cluster.nodes) {
     const table = topics.get(topicId)!.slots
     t.same(slots.map(slot => slotPartition(table, slot)), partitions)
     t.same(slotCounts(table, 3), [100, 100, 100])
   }
-  t.match(asked(cluster, cluster.node(2), assign(topicId, [0, 5, 5, 0])), { partitions: [partitions[0], Number, Number, partitions[0]] })
+  t.match(asked(cluster, cluster.node(2), assign(topicId, [0, 5, 5, 0])), {
+    partitions: [partitions[0], Number, Number, partitions[0]]
+  })
 })
 
 t.test('a new topic of the same name begins anew, and partitions that are added get the next slots', async t => {
   const { cluster, topicId } = withTopic()
   asked(cluster, cluster.node(1), assign(topicId, [1, 2, 3]))
-  t.match(asked(cluster, cluster.node(1), { kind: 'create-partitions', topics: [{ name: 'orders', count: 4, assignments: null }], validateOnly: false, timeoutMs: 5000 }), { results: [{ errorCode: 0 }] })
+  t.match(
+    asked(cluster, cluster.node(1), {
+      kind: 'create-partitions',
+      topics: [{ name: 'orders', count: 4, assignments: null }],
+      validateOnly: false,
+      timeoutMs: 5000
+    }),
+    { results: [{ errorCode: 0 }] }
+  )
   t.match(asked(cluster, cluster.node(1), assign(topicId, [4])), { partitions: [3] })
   asked(cluster, cluster.node(1), { kind: 'delete-topics', topics: [{ name: 'orders', id: null }] })
-  t.match(asked(cluster, cluster.node(1), assign(topicId, [4])), { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, partitions: [] })
+  t.match(asked(cluster, cluster.node(1), assign(topicId, [4])), {
+    errorCode: ErrorCode.UNKNOWN_TOPIC_ID,
+    partitions: []
+  })
 })
 
 t.test('what an earlier controller gave out stays, also after snapshots and restarts; what it could not commit counts for nobody', async t => {
@@ -56,19 +80,28 @@ t.test('what an earlier controller gave out stays, also after snapshots and rest
   cluster.node(1).up = false
   cluster.replicates = true
   cluster.elect(2)
-  t.match(asked(cluster, cluster.node(3), assign(topicId, [9, 7, 8])), { partitions: [partitions[2], partitions[0], partitions[1]] })
+  t.match(asked(cluster, cluster.node(3), assign(topicId, [9, 7, 8])), {
+    partitions: [partitions[2], partitions[0], partitions[1]]
+  })
   const { partitions: [tenth] } = asked(cluster, cluster.node(3), assign(topicId, [10]))
   cluster.restart(1)
   cluster.advance(5000)
   cluster.stop(3)
   cluster.restart(3)
   cluster.advance(5000)
-  for (const { topics } of cluster.nodes) t.same([7, 8, 9, 10].map(slot => slotPartition(topics.get(topicId)?.slots, slot)), [...partitions, tenth])
+  for (const { topics } of cluster.nodes) {
+    t.same([7, 8, 9, 10].map(slot => slotPartition(topics.get(topicId)?.slots, slot)), [...partitions, tenth])
+  }
 })
 
 t.test('what is refused', async t => {
   const { cluster, topicId } = withTopic()
-  for (const slots of [[-1], [4096], [1.5]]) t.match(asked(cluster, cluster.node(1), assign(topicId, slots)), { errorCode: ErrorCode.INVALID_REQUEST })
+  for (const slots of [[-1], [4096], [1.5]]) {
+    t.match(asked(cluster, cluster.node(1), assign(topicId, slots)), { errorCode: ErrorCode.INVALID_REQUEST })
+  }
   const old = withTopic({ change: id => level(id === 3 ? slotsLevel - 1 : slotsLevel) })
-  t.match(asked(old.cluster, old.cluster.node(1), assign(old.topicId, [1])), { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /feature level 6, and the cluster is at 5/ })
+  t.match(asked(old.cluster, old.cluster.node(1), assign(old.topicId, [1])), {
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    errorMessage: /feature level 6, and the cluster is at 5/
+  })
 })

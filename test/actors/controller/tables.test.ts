@@ -17,9 +17,19 @@ t.setTimeout(600_000)
 
 const outbox = (): KitOutbox => new KitOutbox(new ActorKit({ receive: () => {} }))
 
-const word = (change: Partial<{ [Field in keyof LeaderWord]: unknown }> = {}): LeaderWord => ({
-  topicId: topicId(1), partition: 0, term: 3, leader: 1, inSync: [1, 2], voters: [1, 2, 3], joint: false, generation: 0, saidAt: 100, ...change
-}) as LeaderWord
+const word = (change: Partial<{ [Field in keyof LeaderWord]: unknown }> = {}): LeaderWord =>
+  ({
+    topicId: topicId(1),
+    partition: 0,
+    term: 3,
+    leader: 1,
+    inSync: [1, 2],
+    voters: [1, 2, 3],
+    joint: false,
+    generation: 0,
+    saidAt: 100,
+    ...change
+  }) as LeaderWord
 
 t.test('leaders: a newer term wins, within a term the later word; what is no news says so', async t => {
   const table = new LeadersTable({ partitionsMax: 10, isKnown: () => true })
@@ -55,13 +65,19 @@ t.test('leaders of topics that nobody has heard of are kept, as many as fit', as
 t.test('gossip: news at the end of a turn, everything to who comes up, and all of it again in rounds', async t => {
   const leaders = new LeadersTable({ partitionsMax: 2000, isKnown: () => true })
   const gossip = new Gossip({ self: member(1), leaders, links: 9 as ActorId, others: () => members(2, 3) })
-  for (let partition = 0; partition < 1200; partition++) leaders.learn(word({ partition, leader: partition % 2 === 0 ? 1 : 2 }))
+  for (let partition = 0; partition < 1200; partition++) {
+    leaders.learn(word({ partition, leader: partition % 2 === 0 ? 1 : 2 }))
+  }
   const out = outbox()
   gossip.add(word({ saidAt: 1 }), out)
   gossip.add(word({ saidAt: 2 }), out)
   t.same(out.told, [])
   gossip.flush(out)
-  t.match(out.toldTo(9 as ActorId), [2, 3].map(to => ({ kind: 'controller-out', to, body: { kind: 'leaders-told', leaders: [{ saidAt: 2 }] } })), 'the newest of each partition')
+  t.match(
+    out.toldTo(9 as ActorId),
+    [2, 3].map(to => ({ kind: 'controller-out', to, body: { kind: 'leaders-told', leaders: [{ saidAt: 2 }] } })),
+    'the newest of each partition'
+  )
   const later = outbox()
   gossip.flush(later)
   t.same(later.told, [])
@@ -72,7 +88,9 @@ t.test('gossip: news at the end of a turn, everything to who comes up, and all o
   for (let round = 0; round < 30; round++) {
     const again = outbox()
     gossip.refresh(again)
-    for (const { message } of again.told) for (const { partition } of (message as unknown as typeof told[number]).body.leaders) seen.add(partition)
+    for (const { message } of again.told) {
+      for (const { partition } of (message as unknown as typeof told[number]).body.leaders) seen.add(partition)
+    }
   }
   t.equal(seen.size, 600)
 })
@@ -87,9 +105,17 @@ t.test('forwards: an answer waits for this broker, and for nothing else', async 
   const out = outbox()
   const first = forwards.add(request, answer, member(2), out, 0)!
   t.match(first, { kind: 'forward', life: 7, request })
-  forwards.answered({ kind: 'forward-answered', life: 8, number: first.number, reply, endOffset: 0 as Offset }, 5 as Offset, out)
+  forwards.answered(
+    { kind: 'forward-answered', life: 8, number: first.number, reply, endOffset: 0 as Offset },
+    5 as Offset,
+    out
+  )
   t.same(answers, [], 'meant for an earlier life')
-  forwards.answered({ kind: 'forward-answered', life: 7, number: first.number, reply, endOffset: 9 as Offset }, 5 as Offset, out)
+  forwards.answered(
+    { kind: 'forward-answered', life: 7, number: first.number, reply, endOffset: 9 as Offset },
+    5 as Offset,
+    out
+  )
   t.same(answers, [])
   forwards.replayed(8 as Offset, out)
   t.same(answers, [])
@@ -97,10 +123,18 @@ t.test('forwards: an answer waits for this broker, and for nothing else', async 
   t.same(answers, [], 'it has answered')
   forwards.replayed(9 as Offset, out)
   t.same(answers, [reply])
-  forwards.answered({ kind: 'forward-answered', life: 7, number: first.number, reply, endOffset: 0 as Offset }, 99 as Offset, out)
+  forwards.answered(
+    { kind: 'forward-answered', life: 7, number: first.number, reply, endOffset: 0 as Offset },
+    99 as Offset,
+    out
+  )
   t.equal(answers.length, 1, 'once')
   const second = forwards.add(request, answer, member(2), out, 0)!
-  forwards.answered({ kind: 'forward-answered', life: 7, number: second.number, reply, endOffset: 99 as Offset }, 9 as Offset, out)
+  forwards.answered(
+    { kind: 'forward-answered', life: 7, number: second.number, reply, endOffset: 99 as Offset },
+    9 as Offset,
+    out
+  )
   forwards.expire(9_999, out)
   t.equal(answers.length, 1)
   forwards.expire(10_000, out)
@@ -117,11 +151,22 @@ t.test('forwards: no more than there is room for', async t => {
   let refused: PlainReply | undefined
   const out = outbox()
   for (let i = 0; i < 10_000; i++) t.ok(forwards.add(request, () => {}, member(2), out, 0) !== undefined || i)
-  t.equal(forwards.add(request, reply => { refused = reply }, member(2), out, 0), undefined)
+  t.equal(
+    forwards.add(
+      request,
+      reply => {
+        refused = reply
+      },
+      member(2),
+      out,
+      0
+    ),
+    undefined
+  )
   t.match(refused, { errorCode: ErrorCode.NOT_CONTROLLER })
 })
 
-t.test('sessions: only a broker\'s own word prolongs its session', async t => {
+t.test("sessions: only a broker's own word prolongs its session", async t => {
   const sessions = new Sessions(6000)
   t.ok(sessions.isExpired(node(1), 0))
   t.equal(sessions.silentMs(node(1), 0), -1)
@@ -169,7 +214,15 @@ t.test('forwards: a read of the metadata is answered when this broker has replay
   const forwards = new Forwards(7)
   const out = outbox()
   const answers: PlainReply[] = []
-  const { number } = forwards.add({ kind: 'read-metadata', timeoutMs: 2000 }, reply => { answers.push(reply) }, member(2), out, 0)!
+  const { number } = forwards.add(
+    { kind: 'read-metadata', timeoutMs: 2000 },
+    reply => {
+      answers.push(reply)
+    },
+    member(2),
+    out,
+    0
+  )!
   const reply: PlainReply = { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null }
   forwards.answered({ kind: 'forward-answered', life: 7, number, reply, endOffset: 9 as Offset }, 5 as Offset, out)
   forwards.expire(100_000, out)

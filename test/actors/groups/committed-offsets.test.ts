@@ -23,12 +23,25 @@ function consumer (kit: GroupKit): { memberId: string, generation: number } {
 
 t.test('one commit, and all that is kept, have a size that can be sent', t => {
   const kit = new LogKit({ entryBytesMax: 10_000, bytesMax: 100_000 })
-  const commit = (metadata: string, ...partitions: number[]): readonly number[] => kit.ask('offsets-committed', {
-    kind: 'offset-commit', groupId: 'g', generation: -1, memberId: '', instanceId: null, topics: [{ id: t0, partitions: partitions.map(partition => ({ partition, offset: 5, leaderEpoch: 1, metadata })) }]
-  }).errorCodes
+  const commit = (metadata: string, ...partitions: number[]): readonly number[] =>
+    kit.ask('offsets-committed', {
+      kind: 'offset-commit',
+      groupId: 'g',
+      generation: -1,
+      memberId: '',
+      instanceId: null,
+      topics: [{
+        id: t0,
+        partitions: partitions.map(partition => ({ partition, offset: 5, leaderEpoch: 1, metadata }))
+      }]
+    }).errorCodes
   const large = 'm'.repeat(4000)
   for (const partition of [0, 1, 2, 3]) t.same(commit(large, partition), [0])
-  t.same(commit(large, 0, 1, 2, 3), [0, 0, ErrorCode.INVALID_COMMIT_OFFSET_SIZE, ErrorCode.INVALID_COMMIT_OFFSET_SIZE], 'also of what is there already')
+  t.same(
+    commit(large, 0, 1, 2, 3),
+    [0, 0, ErrorCode.INVALID_COMMIT_OFFSET_SIZE, ErrorCode.INVALID_COMMIT_OFFSET_SIZE],
+    'also of what is there already'
+  )
   t.ok(Math.max(...kit.log.entries.map(entry => encode(entry).length)) <= 10_000)
   let partition = 4
   while (commit('€'.repeat(1000), partition)[0] === 0) partition++
@@ -59,7 +72,12 @@ t.test('a consumer without a group commits and finds its offsets', t => {
   const found = { partition: 0, offset: 7, leaderEpoch: 3, metadata: 'note', errorCode: 0 }
   const nothing = { offset: -1, leaderEpoch: -1, metadata: '', errorCode: 0 }
   t.same(groups, [
-    { groupId: 'g', errorCode: 0, topics: [{ id: t0, partitions: [found, { partition: 1, ...nothing }] }], others: ['u'] },
+    {
+      groupId: 'g',
+      errorCode: 0,
+      topics: [{ id: t0, partitions: [found, { partition: 1, ...nothing }] }],
+      others: ['u']
+    },
     { groupId: 'g', errorCode: 0, topics: [{ id: t0, partitions: [found] }], others: [] },
     { groupId: 'g', errorCode: 0, topics: [{ id: t0, partitions: [found] }], others: ['u'] },
     { groupId: 'none', errorCode: 0, topics: [{ id: t0, partitions: [{ partition: 0, ...nothing }] }], others: [] },
@@ -160,10 +178,17 @@ t.test('offsets of a topic that no member reads any more expire', t => {
   advance(700_000)
   kit.commits = false
   const committing = kit.send({
-    kind: 'offset-commit', groupId: 'g', ...member, instanceId: null, topics: [{ id: 'late' as TopicId, partitions: [{ partition: 0, offset: 6, leaderEpoch: 1, metadata: null }] }]
+    kind: 'offset-commit',
+    groupId: 'g',
+    ...member,
+    instanceId: null,
+    topics: [{ id: 'late' as TopicId, partitions: [{ partition: 0, offset: 6, leaderEpoch: 1, metadata: null }] }]
   })
   advance(150_000)
-  t.same(kit.log.pending.flatMap(({ entries }) => entries.map(({ kind }) => kind)).slice(0, 2), ['offsets', 'offsets-expired'])
+  t.same(kit.log.pending.flatMap(({ entries }) => entries.map(({ kind }) => kind)).slice(0, 2), [
+    'offsets',
+    'offsets-expired'
+  ])
   kit.commits = true
   kit.commitAll()
   t.notOk(kit.waits(committing))
@@ -180,9 +205,16 @@ t.test('nothing expires while a group rebalances, or while nobody knows what its
     return kit
   }
   const slow = { sessionTimeoutMs: 1e9, rebalanceTimeoutMs: 1e9 }
-  for (const protocol of [{ protocolType: 'connect', metadata: consumerMetadata('read') }, { protocolType: 'consumer', metadata: Uint8Array.of(1) }]) {
+  for (const protocol of [
+    { protocolType: 'connect', metadata: consumerMetadata('read') },
+    { protocolType: 'consumer', metadata: Uint8Array.of(1) }
+  ]) {
     const kit = old()
-    const { joining } = kit.enter({ ...slow, protocolType: protocol.protocolType, protocols: [{ name: 'range', metadata: protocol.metadata }] })
+    const { joining } = kit.enter({
+      ...slow,
+      protocolType: protocol.protocolType,
+      protocols: [{ name: 'range', metadata: protocol.metadata }]
+    })
     kit.sync(kit.answer('joined', joining))
     kit.advance(2_000_000)
     t.same([kit.state(), ...kit.committed()], ['Stable', 't-0=5'], protocol.protocolType)
@@ -214,13 +246,21 @@ t.test('a group without members loses offsets by topic, none before its last mem
 
 t.test('offsets are deleted unless a member reads the topic', t => {
   const kit = new GroupKit()
-  const remove = (...names: string[]) => kit.ask('offsets-deleted', { kind: 'offset-delete', groupId: 'g', topics: names.map(name => ({ id: name as TopicId, name, partitions: [0, 1] })) })
+  const remove = (...names: string[]) =>
+    kit.ask('offsets-deleted', {
+      kind: 'offset-delete',
+      groupId: 'g',
+      topics: names.map(name => ({ id: name as TopicId, name, partitions: [0, 1] }))
+    })
   t.equal(remove('t').errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
   kit.commit({ topic: 't' })
   kit.commit({ topic: 'read' })
   const { memberId } = consumer(kit)
   const { topics } = remove('t', 'read')
-  t.same(topics.map(({ partitions }) => partitions.map(({ errorCode }) => errorCode)), [[0, 0], [ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC, ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC]])
+  t.same(topics.map(({ partitions }) => partitions.map(({ errorCode }) => errorCode)), [
+    [0, 0],
+    [ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC, ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC]
+  ])
   t.same(kit.committed(), ['read-0=5'])
   kit.leave({ memberId, instanceId: null })
   t.equal(remove('read').errorCode, 0)
@@ -236,7 +276,11 @@ t.test('a member whose metadata nobody understands may read anything', t => {
   kit.commit()
   const { joining } = kit.enter({ protocols: [{ name: 'range', metadata: Uint8Array.of(0, 1, 0, 0, 0, 9, 0, 200) }] })
   kit.sync(kit.answer('joined', joining))
-  const { topics } = kit.ask('offsets-deleted', { kind: 'offset-delete', groupId: 'g', topics: [{ id: t0, name: 't', partitions: [0] }] })
+  const { topics } = kit.ask('offsets-deleted', {
+    kind: 'offset-delete',
+    groupId: 'g',
+    topics: [{ id: t0, name: 't', partitions: [0] }]
+  })
   t.equal(topics[0]!.partitions[0]!.errorCode, ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC)
   t.end()
 })
@@ -254,7 +298,8 @@ t.test('groups are listed, filtered and deleted', t => {
   const kit = new GroupKit()
   const { memberId } = consumer(kit)
   kit.commit({ groupId: 'simple' })
-  const list = (states: string[] = [], types: string[] = []) => kit.ask('groups-listed', { kind: 'list-groups', states, types }).groups
+  const list = (states: string[] = [], types: string[] = []) =>
+    kit.ask('groups-listed', { kind: 'list-groups', states, types }).groups
   t.same(list(), [
     { groupId: 'g', protocolType: 'consumer', state: 'Stable', type: 'classic' },
     { groupId: 'simple', protocolType: '', state: 'Empty', type: 'classic' }
@@ -262,7 +307,10 @@ t.test('groups are listed, filtered and deleted', t => {
   t.same(list(['empty', 'dead']).map(({ groupId }) => groupId), ['simple'])
   t.same(list(['STABLE'], ['Classic']).map(({ groupId }) => groupId), ['g'])
   t.same(list([], ['consumer']), [])
-  const remove = () => kit.ask('groups-deleted', { kind: 'delete-groups', groupIds: ['g', 'simple', 'none'] }).groups.map(({ errorCode }) => errorCode)
+  const remove = () =>
+    kit.ask('groups-deleted', { kind: 'delete-groups', groupIds: ['g', 'simple', 'none'] }).groups.map((
+      { errorCode }
+    ) => errorCode)
   t.same(remove(), [ErrorCode.NON_EMPTY_GROUP, 0, ErrorCode.GROUP_ID_NOT_FOUND])
   kit.leave({ memberId, instanceId: null })
   t.same(remove(), [0, ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.GROUP_ID_NOT_FOUND])
@@ -277,7 +325,11 @@ t.test('all offsets are listed, with the topics that members read, as far as the
   for (const topic of ['read', 'left']) kit.commit({ memberId, generation, topic, partition: 3, offset: 8 })
   for (const partition of [0, 1, 2]) kit.commit({ groupId: 'alone', topic: 'read', partition })
   const list = (partitionsMax: number): object => kit.ask('committed-listed', { kind: 'list-committed', partitionsMax })
-  const g = { groupId: 'g', subscribed: ['read'], topics: [{ id: 'read', offsets: [[3, 8]] }, { id: 'left', offsets: [[3, 8]] }] }
+  const g = {
+    groupId: 'g',
+    subscribed: ['read'],
+    topics: [{ id: 'read', offsets: [[3, 8]] }, { id: 'left', offsets: [[3, 8]] }]
+  }
   const alone = { groupId: 'alone', subscribed: null, topics: [{ id: 'read', offsets: [[0, 5], [1, 5], [2, 5]] }] }
   t.match(list(5), { groups: [g, alone], omitted: 0 })
   t.match(list(4), { groups: [g], omitted: 1 })

@@ -5,7 +5,15 @@ import { seededChance } from '../../../src/base/prng.ts'
 import type { GroupConfig } from '../../../src/actors/groups/group-config.ts'
 import type { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'
 import { groupsInMemory } from '../../../src/actors/groups/groups-in-memory.ts'
-import type { CheckTopics, GroupMessage, GroupReply, GroupRequest, Joined, JoinGroup, NameTopics } from '../../../src/actors/groups/messages.ts'
+import type {
+  CheckTopics,
+  GroupMessage,
+  GroupReply,
+  GroupRequest,
+  Joined,
+  JoinGroup,
+  NameTopics
+} from '../../../src/actors/groups/messages.ts'
 import type { AskLeader } from '../../../src/replica/link-messages.ts'
 import type { JoinTransaction, TransactionJoined } from '../../../src/actors/transactions/messages.ts'
 import type { Message, Outbox, Question, Reply } from '../../../src/runtime/actor.ts'
@@ -40,8 +48,16 @@ export class GroupKit {
   #questionCount = 0
   readonly outbox: Outbox
 
-  constructor (config: Partial<GroupConfig> = {}, make: (options: CoordinatorOptions) => GroupCoordinator = groupsInMemory) {
-    this.coordinator = make({ controller, chance: seededChance(1), wallMs: now => 1e12 + now, config: { initialRebalanceDelayMs: 0, ...config } })
+  constructor (
+    config: Partial<GroupConfig> = {},
+    make: (options: CoordinatorOptions) => GroupCoordinator = groupsInMemory
+  ) {
+    this.coordinator = make({
+      controller,
+      chance: seededChance(1),
+      wallMs: now => 1e12 + now,
+      config: { initialRebalanceDelayMs: 0, ...config }
+    })
     this.outbox = {
       self: 1 as ActorId,
       tell: (to, message: Message) => {
@@ -58,7 +74,9 @@ export class GroupKit {
         const { question } = asked as AskLeader
         // Those of clients begin at 1.
         const correlation = -(++this.#questionCount)
-        if (to !== place.network || !['join-transaction', 'find-outcome'].includes(question.kind)) throw new Error('a question to nobody')
+        if (to !== place.network || !['join-transaction', 'find-outcome'].includes(question.kind)) {
+          throw new Error('a question to nobody')
+        }
         if (question.kind === 'find-outcome') this.searches.push(correlation)
         else this.questions.set(correlation, question as Message as Question<JoinTransaction>)
         return correlation
@@ -68,8 +86,12 @@ export class GroupKit {
         this.timers.set(++this.#timerId, { dueMs: this.now + delayMs, message })
         return this.#timerId
       },
-      tick: () => { throw new Error('the coordinator has no pace') },
-      cancel: timer => { this.timers.delete(timer) },
+      tick: () => {
+        throw new Error('the coordinator has no pace')
+      },
+      cancel: timer => {
+        this.timers.delete(timer)
+      },
       turnEnd: () => {},
       effect: () => {}
     }
@@ -126,7 +148,9 @@ export class GroupKit {
     const end = this.now + ms
     for (let fired = 0; fired < 100_000; fired++) {
       let next: [number, { dueMs: number, message: Message }] | undefined
-      for (const entry of this.timers) if (entry[1].dueMs <= end && (next === undefined || entry[1].dueMs < next[1].dueMs)) next = entry
+      for (const entry of this.timers) {
+        if (entry[1].dueMs <= end && (next === undefined || entry[1].dueMs < next[1].dueMs)) next = entry
+      }
       if (next === undefined) break
       this.timers.delete(next[0])
       this.now = Math.max(this.now, next[1].dueMs)
@@ -145,7 +169,11 @@ export class GroupKit {
     return { memberId, joining: this.sendJoin({ ...fields, memberId }) }
   }
 
-  sync (joined: Joined, assignments: Record<string, string> = {}, fields: { groupId?: string, instanceId?: string } = {}): number {
+  sync (
+    joined: Joined,
+    assignments: Record<string, string> = {},
+    fields: { groupId?: string, instanceId?: string } = {}
+  ): number {
     return this.send({
       kind: 'sync-group',
       groupId: 'g',
@@ -159,7 +187,10 @@ export class GroupKit {
     })
   }
 
-  heartbeat ({ memberId, generation }: Pick<Joined, 'memberId' | 'generation'>, instanceId: string | null = null): number {
+  heartbeat (
+    { memberId, generation }: Pick<Joined, 'memberId' | 'generation'>,
+    instanceId: string | null = null
+  ): number {
     return this.ask('heartbeat-taken', { kind: 'heartbeat', groupId: 'g', memberId, generation, instanceId }).errorCode
   }
 
@@ -167,8 +198,19 @@ export class GroupKit {
     return this.ask('left', { kind: 'leave-group', groupId: 'g', members }).members.map(({ errorCode }) => errorCode)
   }
 
-  commit (fields: { generation?: number, memberId?: string, topic?: string, partition?: number, offset?: number, metadata?: string | null, groupId?: string } = {}): number {
-    const { generation = -1, memberId = '', topic = 't', partition = 0, offset = 5, metadata = null, groupId = 'g' } = fields
+  commit (
+    fields: {
+      generation?: number
+      memberId?: string
+      topic?: string
+      partition?: number
+      offset?: number
+      metadata?: string | null
+      groupId?: string
+    } = {}
+  ): number {
+    const { generation = -1, memberId = '', topic = 't', partition = 0, offset = 5, metadata = null, groupId = 'g' } =
+      fields
     return this.ask('offsets-committed', {
       kind: 'offset-commit',
       groupId,
@@ -181,8 +223,13 @@ export class GroupKit {
 
   /** The id of a topic is its name here. Returns what is committed, as `topic-partition=offset`. */
   committed (groupId = 'g'): string[] {
-    const { groups } = this.ask('offsets-fetched', { kind: 'offset-fetch', groups: [{ groupId, topics: null, isPartial: false }] })
-    return groups[0]!.topics.flatMap(({ id, partitions }) => partitions.map(({ partition, offset }) => `${id}-${partition}=${offset}`))
+    const { groups } = this.ask('offsets-fetched', {
+      kind: 'offset-fetch',
+      groups: [{ groupId, topics: null, isPartial: false }]
+    })
+    return groups[0]!.topics.flatMap(({ id, partitions }) =>
+      partitions.map(({ partition, offset }) => `${id}-${partition}=${offset}`)
+    )
   }
 
   state (groupId = 'g'): string {

@@ -48,7 +48,10 @@ class Shard {
         needsNoLog: ({ kind }) => kind === 'heartbeat',
         configOf: () => config,
         metrics: {
-          leading: leads => { if (leads) this.leads.add(node.member); else this.leads.delete(node.member) },
+          leading: leads => {
+            if (leads) this.leads.add(node.member)
+            else this.leads.delete(node.member)
+          },
           refusing: reason => this.refusals.push(reason),
           accepting: () => {}
         }
@@ -73,7 +76,10 @@ class Shard {
     for (let i = 0; i < 100; i++) {
       const node = await this.cluster.elected()
       const correlation = this.ask(node, message)
-      await this.cluster.until(() => this.answer(node, correlation) !== undefined, `an answer to ${JSON.stringify(message)}`)
+      await this.cluster.until(
+        () => this.answer(node, correlation) !== undefined,
+        `an answer to ${JSON.stringify(message)}`
+      )
       const answer = this.answer(node, correlation)
       if (answer.kind !== 'undeliverable') return answer
     }
@@ -84,23 +90,40 @@ class Shard {
     const { memberId } = await this.call(joinFields())
     const joined = await this.call(joinFields({ memberId }))
     await this.call({
-      kind: 'sync-group', groupId: 'g', generation: joined.generation, memberId, instanceId: null, protocolType: null, protocolName: null, assignments: [{ memberId, assignment: Buffer.from('all') }]
+      kind: 'sync-group',
+      groupId: 'g',
+      generation: joined.generation,
+      memberId,
+      instanceId: null,
+      protocolType: null,
+      protocolName: null,
+      assignments: [{ memberId, assignment: Buffer.from('all') }]
     })
     return joined
   }
 
   commit ({ memberId, generation }: { memberId: string, generation: number }, offset: number): object {
     return {
-      kind: 'offset-commit', groupId: 'g', generation, memberId, instanceId: null, topics: [{ id: topic, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
+      kind: 'offset-commit',
+      groupId: 'g',
+      generation,
+      memberId,
+      instanceId: null,
+      topics: [{ id: topic, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
     }
   }
 
   async committed (): Promise<number> {
-    const { groups } = await this.call({ kind: 'offset-fetch', groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [0] }], isPartial: false }] })
+    const { groups } = await this.call({
+      kind: 'offset-fetch',
+      groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [0] }], isPartial: false }]
+    })
     return groups[0].topics[0].partitions[0].offset
   }
 
-  get tables (): Set<string> { return new Set(this.cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex'))) }
+  get tables (): Set<string> {
+    return new Set(this.cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex')))
+  }
 }
 
 t.test('a leader that is cut off answers nothing more, and the group goes on at its successor', async t => {
@@ -113,10 +136,21 @@ t.test('a leader that is cut off answers nothing more, and the group goes on at 
   t.equal(shard.tables.size, 1)
   const first = cluster.leader!
   cluster.links.apart.add(first.member)
-  const late = [shard.ask(first, shard.commit(joined, 6)), shard.ask(first, { kind: 'offset-fetch', groups: [{ groupId: 'g', topics: null, isPartial: false }] })]
+  const late = [
+    shard.ask(first, shard.commit(joined, 6)),
+    shard.ask(first, { kind: 'offset-fetch', groups: [{ groupId: 'g', topics: null, isPartial: false }] })
+  ]
   const joining = shard.ask(first, joinFields({ memberIdRequired: false }))
-  await cluster.until(() => cluster.live.some(node => node !== first && node.replica.role === 'leader' && node.replica.established), 'another leader')
-  t.equal((await shard.call({ kind: 'heartbeat', groupId: 'g', generation: 1, memberId: joined.memberId, instanceId: null })).errorCode, 0, 'the member stays')
+  await cluster.until(
+    () => cluster.live.some(node => node !== first && node.replica.role === 'leader' && node.replica.established),
+    'another leader'
+  )
+  t.equal(
+    (await shard.call({ kind: 'heartbeat', groupId: 'g', generation: 1, memberId: joined.memberId, instanceId: null }))
+      .errorCode,
+    0,
+    'the member stays'
+  )
   t.equal(await shard.committed(), 5)
   for (let offset = 7; offset < 20; offset++) await shard.call(shard.commit(joined, offset))
   cluster.links.apart.clear()

@@ -11,7 +11,12 @@ const id = fc.constantFrom('a', 'b', 'c')
 const topic = fc.constantFrom('t', 'u', 'v') as fc.Arbitrary<TopicId>
 const at = fc.integer({ min: 1e12, max: 1e12 + 3 })
 const partition = fc.nat(5)
-const offset: fc.Arbitrary<SavedOffset> = fc.tuple(partition, fc.nat(2 ** 40), fc.integer({ min: -1, max: 9 }), fc.constantFrom('', '', 'note', 'ü'))
+const offset: fc.Arbitrary<SavedOffset> = fc.tuple(
+  partition,
+  fc.nat(2 ** 40),
+  fc.integer({ min: -1, max: 9 }),
+  fc.constantFrom('', '', 'note', 'ü')
+)
 const memberId = fc.constantFrom('m', 'n')
 const assignment = fc.constantFrom('', 'x', 'yy').map(bytes)
 const member: fc.Arbitrary<SavedMember> = fc.record({
@@ -29,9 +34,21 @@ const producerId = fc.constantFrom(7, 8)
 const number = fc.integer({ min: 1, max: 6 })
 const offsetEntries = [
   fc.record({ kind: fc.constant('offsets' as const), id, at, topics: offsets }),
-  fc.record({ kind: fc.constant('offsets-pending' as const), id, at, producerId, epoch: fc.nat(2), number, topics: offsets }),
+  fc.record({
+    kind: fc.constant('offsets-pending' as const),
+    id,
+    at,
+    producerId,
+    epoch: fc.nat(2),
+    number,
+    topics: offsets
+  }),
   fc.record({ kind: fc.constant('offsets-ended' as const), producerId, number, isCommit: fc.boolean(), at }),
-  fc.record({ kind: fc.constant('offsets-gone' as const), id, topics: fc.array(fc.tuple(topic, fc.array(partition, { maxLength: 4 })), { maxLength: 2 }) }),
+  fc.record({
+    kind: fc.constant('offsets-gone' as const),
+    id,
+    topics: fc.array(fc.tuple(topic, fc.array(partition, { maxLength: 4 })), { maxLength: 2 })
+  }),
   fc.record({ kind: fc.constant('topic-gone' as const), id: topic })
 ]
 const entry: fc.Arbitrary<GroupEntry> = fc.oneof(
@@ -47,8 +64,17 @@ const entry: fc.Arbitrary<GroupEntry> = fc.oneof(
     assigned: fc.boolean(),
     at
   }),
-  fc.record({ kind: fc.constant('assigned' as const), id, generation: fc.nat(3), assignments: fc.array(fc.tuple(memberId, assignment), { maxLength: 2 }) }),
-  fc.record({ kind: fc.constant('offsets-expired' as const), id, topics: fc.array(fc.tuple(topic, at), { maxLength: 2 }) }),
+  fc.record({
+    kind: fc.constant('assigned' as const),
+    id,
+    generation: fc.nat(3),
+    assignments: fc.array(fc.tuple(memberId, assignment), { maxLength: 2 })
+  }),
+  fc.record({
+    kind: fc.constant('offsets-expired' as const),
+    id,
+    topics: fc.array(fc.tuple(topic, at), { maxLength: 2 })
+  }),
   fc.record({ kind: fc.constant('gone' as const), id, at: fc.oneof(fc.constant(null), at) })
 )
 
@@ -71,10 +97,16 @@ t.test('every replica comes to the same table, from the entries or from a snapsh
     if (cut >= entries.length) late = copy(leader)
     const [one, ...others] = [leader, follower, late].map(table => Buffer.from(encode(table.snapshot())))
     if (!others.every(other => other.equals(one!))) throw new Error('the tables differ')
-    for (const table of [follower, late]) if (JSON.stringify(table.usage) !== JSON.stringify(leader.usage)) throw new Error('the accounts differ')
-    for (const producerId of [7, 8]) leader.apply({ kind: 'offsets-ended', producerId, number: 9, isCommit: false, at: 1 })
+    for (const table of [follower, late]) {
+      if (JSON.stringify(table.usage) !== JSON.stringify(leader.usage)) throw new Error('the accounts differ')
+    }
+    for (const producerId of [7, 8]) {
+      leader.apply({ kind: 'offsets-ended', producerId, number: 9, isCommit: false, at: 1 })
+    }
     for (const id of ['a', 'b', 'c']) leader.apply({ kind: 'gone', id, at: null })
-    if (Object.values(leader.usage).some(count => count !== 0)) throw new Error(`something is left behind: ${JSON.stringify(leader.usage)}`)
+    if (Object.values(leader.usage).some(count => count !== 0)) {
+      throw new Error(`something is left behind: ${JSON.stringify(leader.usage)}`)
+    }
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: Number(process.env.RINGMQ_TEST_RUNS ?? 400) }))
   t.end()
@@ -82,7 +114,8 @@ t.test('every replica comes to the same table, from the entries or from a snapsh
 
 t.test('offsets expire by topic, unless there was a later commit', t => {
   let table = new GroupTable()
-  const commit = (topic: string, partition: number, at: number): void => table.apply({ kind: 'offsets', id: 'g', at, topics: [[topic as TopicId, [[partition, 5, 1, '']]]] })
+  const commit = (topic: string, partition: number, at: number): void =>
+    table.apply({ kind: 'offsets', id: 'g', at, topics: [[topic as TopicId, [[partition, 5, 1, '']]]] })
   const expire = (...topics: Array<[string, number]>): string[] => {
     table.apply({ kind: 'offsets-expired', id: 'g', topics: topics as Array<[TopicId, number]> })
     return [...table.groups.get('g')!.offsets.topics]
@@ -98,31 +131,46 @@ t.test('offsets expire by topic, unless there was a later commit', t => {
 })
 
 t.test('offsets are those of a plain map', t => {
-  const property = fc.property(fc.array(fc.oneof(fc.record({ commit: fc.array(offset, { maxLength: 5 }) }), fc.record({ remove: fc.array(partition, { maxLength: 3 }) })), { maxLength: 40 }), steps => {
-    const table = new GroupTable()
-    const model = new Map<number, SavedOffset>()
-    table.apply({ kind: 'offsets', id: 'g', at: 1, topics: [] })
-    for (const step of steps) {
-      if ('commit' in step) {
-        table.apply({ kind: 'offsets', id: 'g', at: 1, topics: [['t' as TopicId, step.commit]] })
-        for (const each of step.commit) model.set(each[0], each)
-      } else {
-        table.apply({ kind: 'offsets-gone', id: 'g', topics: [['t' as TopicId, step.remove]] })
-        for (const partition of step.remove) model.delete(partition)
+  const property = fc.property(
+    fc.array(
+      fc.oneof(
+        fc.record({ commit: fc.array(offset, { maxLength: 5 }) }),
+        fc.record({ remove: fc.array(partition, { maxLength: 3 }) })
+      ),
+      { maxLength: 40 }
+    ),
+    steps => {
+      const table = new GroupTable()
+      const model = new Map<number, SavedOffset>()
+      table.apply({ kind: 'offsets', id: 'g', at: 1, topics: [] })
+      for (const step of steps) {
+        if ('commit' in step) {
+          table.apply({ kind: 'offsets', id: 'g', at: 1, topics: [['t' as TopicId, step.commit]] })
+          for (const each of step.commit) model.set(each[0], each)
+        } else {
+          table.apply({ kind: 'offsets-gone', id: 'g', topics: [['t' as TopicId, step.remove]] })
+          for (const partition of step.remove) model.delete(partition)
+        }
+        const expected = [...model.values()].sort(([a], [b]) => a - b)
+        const found = table.groups.get('g')!.offsets.fetch(null).flatMap(({ partitions }) =>
+          partitions.map(({ partition, offset, leaderEpoch, metadata }) => [partition, offset, leaderEpoch, metadata])
+        )
+        if (JSON.stringify(found) !== JSON.stringify(expected)) {
+          throw new Error(`${JSON.stringify(found)} and not ${JSON.stringify(expected)}`)
+        }
+        if (table.usage.committedPartitions !== model.size) throw new Error('miscounted')
       }
-      const expected = [...model.values()].sort(([a], [b]) => a - b)
-      const found = table.groups.get('g')!.offsets.fetch(null).flatMap(({ partitions }) =>
-        partitions.map(({ partition, offset, leaderEpoch, metadata }) => [partition, offset, leaderEpoch, metadata]))
-      if (JSON.stringify(found) !== JSON.stringify(expected)) throw new Error(`${JSON.stringify(found)} and not ${JSON.stringify(expected)}`)
-      if (table.usage.committedPartitions !== model.size) throw new Error('miscounted')
     }
-  })
+  )
   t.doesNotThrow(() => fc.assert(property, { numRuns: 200 }))
   t.end()
 })
 
 t.test('of all that was committed for a partition the last counts, when its transaction is committed', t => {
-  const steps = fc.array(fc.oneof(...offsetEntries, fc.record({ kind: fc.constant('gone' as const), id, at: fc.constant(null) })), { maxLength: 60, size: 'max' })
+  const steps = fc.array(
+    fc.oneof(...offsetEntries, fc.record({ kind: fc.constant('gone' as const), id, at: fc.constant(null) })),
+    { maxLength: 60, size: 'max' }
+  )
   const property = fc.property(steps, fc.nat(60), (entries: readonly GroupEntry[], cut) => {
     let table = new GroupTable()
     const model = new OffsetsModel()
@@ -131,10 +179,19 @@ t.test('of all that was committed for a partition the last counts, when its tran
       table.apply(entry)
       model.apply(entry)
       const committed = [...table.groups].flatMap(([id, { offsets }]) =>
-        offsets.fetch(null).flatMap(({ id: topic, partitions }) => partitions.map(({ partition, offset }) => `${id} ${topic}-${partition}=${offset}`)))
-      if (JSON.stringify(committed.toSorted()) !== JSON.stringify(model.committed)) throw new Error(`${committed.join()} and not ${model.committed.join()}`)
-      const pending = table.pending.save()[1].flatMap(([id, offsets]) => offsets.map(([producerId, topic, [partition]]) => `${id} ${topic}-${partition} of ${producerId}`))
-      if (JSON.stringify(pending.toSorted()) !== JSON.stringify(model.pending)) throw new Error(`${pending.join()} are pending, and not ${model.pending.join()}`)
+        offsets.fetch(null).flatMap(({ id: topic, partitions }) =>
+          partitions.map(({ partition, offset }) => `${id} ${topic}-${partition}=${offset}`)
+        )
+      )
+      if (JSON.stringify(committed.toSorted()) !== JSON.stringify(model.committed)) {
+        throw new Error(`${committed.join()} and not ${model.committed.join()}`)
+      }
+      const pending = table.pending.save()[1].flatMap(([id, offsets]) =>
+        offsets.map(([producerId, topic, [partition]]) => `${id} ${topic}-${partition} of ${producerId}`)
+      )
+      if (JSON.stringify(pending.toSorted()) !== JSON.stringify(model.pending)) {
+        throw new Error(`${pending.join()} are pending, and not ${model.pending.join()}`)
+      }
       if (table.usage.committedPartitions !== committed.length + pending.length) throw new Error('miscounted')
     }
   })
@@ -151,7 +208,15 @@ t.test('snapshots have the older form until the first transaction, and both form
   t.same([later.form, later.snapshot().length], ['groups-2', 2], 'a marker alone leaves its number')
   const next = copy(later)
   t.equal(next.form, 'groups-2')
-  next.apply({ kind: 'offsets-pending', id: 'g', at: 3, producerId: 7, epoch: 0, number: 1, topics: [['t' as TopicId, [[0, 9, 1, '']]]] })
+  next.apply({
+    kind: 'offsets-pending',
+    id: 'g',
+    at: 3,
+    producerId: 7,
+    epoch: 0,
+    number: 1,
+    topics: [['t' as TopicId, [[0, 9, 1, '']]]]
+  })
   t.notOk(next.pending.has('g'), 'what comes behind its own marker is void')
   t.ok([table, later].every(({ form }) => table.forms.includes(form)))
   t.end()

@@ -12,17 +12,55 @@ const client = 50 as ActorId
 const controller = 51 as ActorId
 const to = [10, 11, 12] as ActorId[]
 const notes: object[] = []
-const options = { controller, warn: (fields: object) => { notes.push(fields) }, chance: seededChance(1), wallMs: (now: number) => 1e12 + now }
+const options = {
+  controller,
+  warn: (fields: object) => {
+    notes.push(fields)
+  },
+  chance: seededChance(1),
+  wallMs: (now: number) => 1e12 + now
+}
 const topics = (offset: number, partitions = 1): OffsetCommit['topics'] =>
-  ['a', 'b'].map(id => ({ id: id.repeat(32) as TopicId, partitions: Array.from({ length: partitions }, (_, partition) => ({ partition, offset, leaderEpoch: 3, metadata: 'm' })) }))
+  ['a', 'b'].map(id => ({
+    id: id.repeat(32) as TopicId,
+    partitions: Array.from({ length: partitions }, (_, partition) => ({
+      partition,
+      offset,
+      leaderEpoch: 3,
+      metadata: 'm'
+    }))
+  }))
 const commit = (groupId: string, offset: number, partitions?: number): Message =>
-  ({ kind: 'offset-commit', replyTo: client, correlation: 1, groupId, generation: -1, memberId: '', instanceId: null, topics: topics(offset, partitions) }) as Message
+  ({
+    kind: 'offset-commit',
+    replyTo: client,
+    correlation: 1,
+    groupId,
+    generation: -1,
+    memberId: '',
+    instanceId: null,
+    topics: topics(offset, partitions)
+  }) as Message
 const handOver = { kind: 'hand-over-groups', replyTo: controller, correlation: 9, to } as Message
-const join = (memberId: string): Message => ({
-  kind: 'join-group', replyTo: client, correlation: 2, groupId: 'live', memberId, instanceId: null, clientId: 'c', clientHost: '/', sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocolType: 'consumer', protocols: [{ name: 'range', metadata: new Uint8Array(1) }], memberIdRequired: false, canSkipAssignment: false
-}) as Message
+const join = (memberId: string): Message =>
+  ({
+    kind: 'join-group',
+    replyTo: client,
+    correlation: 2,
+    groupId: 'live',
+    memberId,
+    instanceId: null,
+    clientId: 'c',
+    clientHost: '/',
+    sessionTimeoutMs: 10_000,
+    rebalanceTimeoutMs: 10_000,
+    protocolType: 'consumer',
+    protocols: [{ name: 'range', metadata: new Uint8Array(1) }],
+    memberIdRequired: false,
+    canSkipAssignment: false
+  }) as Message
 
-t.test('each group\'s offsets are committed in its partition; who waits, or comes later, is sent on', async t => {
+t.test("each group's offsets are committed in its partition; who waits, or comes later, is sent on", async t => {
   const kit = new ActorKit(new GroupsInMemory(options))
   const partitions = new Map(to.map(id => [id, new ActorKit<any>(groupsInMemory(options))]))
   const groups = Array.from({ length: 150 }, (_, index) => `group-${index}`)
@@ -36,7 +74,12 @@ t.test('each group\'s offsets are committed in its partition; who waits, or come
       const { correlation, groupId } = message as OffsetCommit
       t.equal(to, 10 + groupPartition(groupId, 3))
       const [answer] = partitions.get(to)!.feed(message).told
-      carry(kit.feed(isLost(groupId) ? { kind: 'undeliverable', correlation, reason: 'expired' } as Message : answer!.message), isLost)
+      carry(
+        kit.feed(
+          isLost(groupId) ? { kind: 'undeliverable', correlation, reason: 'expired' } as Message : answer!.message
+        ),
+        isLost
+      )
     }
   }
   const first = kit.feed(handOver)
@@ -51,9 +94,20 @@ t.test('each group\'s offsets are committed in its partition; who waits, or come
   carry(last)
   t.match(done, [{ kind: 'groups-handed-over', correlation: 9 }])
   for (const [index, groupId] of groups.entries()) {
-    const [answer] = partitions.get(to[groupPartition(groupId, 3)]!)!.feed({ kind: 'offset-fetch', replyTo: client, correlation: 1, groups: [{ groupId, topics: null, isPartial: false }] }).told
+    const [answer] = partitions.get(to[groupPartition(groupId, 3)]!)!.feed({
+      kind: 'offset-fetch',
+      replyTo: client,
+      correlation: 1,
+      groups: [{ groupId, topics: null, isPartial: false }]
+    }).told
     const [{ topics: fetched }] = (answer!.message as OffsetsFetched).groups as [OffsetsFetched['groups'][number]]
-    t.strictSame(fetched.toSorted((a, b) => a.id < b.id ? -1 : 1), topics(index, index === 7 ? 2500 : 1).map(({ id, partitions }) => ({ id, partitions: partitions.map(one => ({ ...one, errorCode: 0 })) })))
+    t.strictSame(
+      fetched.toSorted((a, b) => a.id < b.id ? -1 : 1),
+      topics(index, index === 7 ? 2500 : 1).map(({ id, partitions }) => ({
+        id,
+        partitions: partitions.map(one => ({ ...one, errorCode: 0 }))
+      }))
+    )
   }
 })
 
@@ -80,7 +134,10 @@ t.test('what a partition goes on refusing is given up at last', t => {
   kit.feed(commit('small', 8))
   const refusing = new ActorKit<any>(groupsInMemory({ ...options, config: { bytesMax: 3000 } }))
   notes.length = 0
-  const carry = (out: KitOutbox): Message[] => [...out.toldTo(controller), ...out.asked.flatMap(({ message }) => carry(kit.feed(refusing.feed(message).told[0]!.message)))]
+  const carry = (out: KitOutbox): Message[] => [
+    ...out.toldTo(controller),
+    ...out.asked.flatMap(({ message }) => carry(kit.feed(refusing.feed(message).told[0]!.message)))
+  ]
   let asked = 0
   while (carry(kit.feed(handOver)).length === 0 && asked < 100) asked++
   t.ok(asked > 5 && asked < 100, `after ${asked} times`)
@@ -100,7 +157,9 @@ t.test('while their topic cannot be used groups go on in memory; it may be made 
   // One of the partitions is lost on the way.
   notes.length = 0
   t.equal(kit.feed(handOver).asked.length, 2)
-  for (let i = 0; i < 2; i++) t.match(kit.feed(cannot).told, [{ to: controller, message: { kind: 'groups-handed-over', isLost: true } }])
+  for (let i = 0; i < 2; i++) {
+    t.match(kit.feed(cannot).told, [{ to: controller, message: { kind: 'groups-handed-over', isLost: true } }])
+  }
   t.match(notes, [{ groups: 1 }], 'said once')
 
   const restarted = new ActorKit(new GroupsInMemory(options))
@@ -116,7 +175,14 @@ t.test('groups that one partition could not hold stay in memory', t => {
   for (let i = 0; i < 3; i++) t.same([kit.feed(handOver).asked, kit.feed(handOver).told], [[], []])
   t.equal(notes.length, 1)
   t.match(kit.feed(commit('group-1', 2)).toldTo(client), [{ kind: 'offsets-committed' }])
-  kit.feed({ kind: 'delete-groups', replyTo: client, correlation: 3, groupIds: Array.from({ length: 9 }, (_, index) => `group-${index}`) } as Message)
+  kit.feed(
+    {
+      kind: 'delete-groups',
+      replyTo: client,
+      correlation: 3,
+      groupIds: Array.from({ length: 9 }, (_, index) => `group-${index}`)
+    } as Message
+  )
   t.equal(kit.feed(handOver).asked.length, 2)
   t.end()
 })
@@ -127,21 +193,41 @@ t.test('members go on in the partition as they are, when it has their offsets', 
   const partition = new ActorKit<any>(groupsInMemory(quick))
   const [{ memberId }] = kit.feed(join('')).toldTo(client) as [Joined]
   const asMember = { replyTo: client, correlation: 3, groupId: 'live', memberId, instanceId: null, generation: 1 }
-  kit.feed({ ...asMember, kind: 'sync-group', protocolType: 'consumer', protocolName: 'range', assignments: [{ memberId, assignment: new Uint8Array([7]) }] } as Message)
+  kit.feed(
+    {
+      ...asMember,
+      kind: 'sync-group',
+      protocolType: 'consumer',
+      protocolName: 'range',
+      assignments: [{ memberId, assignment: new Uint8Array([7]) }]
+    } as Message
+  )
   kit.feed({ ...asMember, kind: 'offset-commit', topics: topics(5) } as Message)
   const moves: Message[] = []
-  const carry = (out: KitOutbox): Message[] => [...out.toldTo(controller), ...out.asked.flatMap(({ message }) => {
-    moves.push(message)
-    return carry(kit.feed(partition.feed(message).told[0]!.message))
-  })]
+  const carry = (out: KitOutbox): Message[] => [
+    ...out.toldTo(controller),
+    ...out.asked.flatMap(({ message }) => {
+      moves.push(message)
+      return carry(kit.feed(partition.feed(message).told[0]!.message))
+    })
+  ]
   t.match(carry(kit.feed(handOver)), [{ kind: 'groups-handed-over' }])
   t.same(moves.map(({ kind }) => kind), ['offset-commit', 'offset-commit', 'continue-group'])
   t.match(partition.feed({ ...asMember, kind: 'heartbeat' } as Message).toldTo(client), [{ errorCode: 0 }])
-  t.match(partition.feed({ ...asMember, kind: 'offset-commit', topics: topics(6) } as Message).toldTo(client), [{ errorCodes: [0, 0] }])
-  t.match(partition.feed({ ...asMember, kind: 'sync-group', protocolType: 'consumer', protocolName: 'range', assignments: [] } as Message).toldTo(client), [{ errorCode: 0, assignment: new Uint8Array([7]) }])
+  t.match(partition.feed({ ...asMember, kind: 'offset-commit', topics: topics(6) } as Message).toldTo(client), [{
+    errorCodes: [0, 0]
+  }])
+  t.match(
+    partition.feed(
+      { ...asMember, kind: 'sync-group', protocolType: 'consumer', protocolName: 'range', assignments: [] } as Message
+    ).toldTo(client),
+    [{ errorCode: 0, assignment: new Uint8Array([7]) }]
+  )
   t.match(partition.feed(join(memberId)).toldTo(client), [{ kind: 'joined', generation: 2 }])
   partition.feed(moves.at(-1)!)
-  t.match(partition.feed({ ...asMember, kind: 'heartbeat', generation: 2 } as Message).toldTo(client), [{ errorCode: 0 }], 'a late repetition changes nothing')
+  t.match(partition.feed({ ...asMember, kind: 'heartbeat', generation: 2 } as Message).toldTo(client), [{
+    errorCode: 0
+  }], 'a late repetition changes nothing')
   t.end()
 })
 

@@ -13,11 +13,26 @@ const topic = 't' as TopicId
 const config = { membersMax: 4, emptyRetentionMs: 1e9, offsetsRetentionMs: 1e9 }
 
 const clientCount = 5
-const actions = ['join', 'join', 'join', 'join-anew', 'sync', 'sync', 'sync', 'heartbeat', 'commit', 'leave', 'change', 'wait', 'stale-timer'] as const
+const actions = [
+  'join',
+  'join',
+  'join',
+  'join-anew',
+  'sync',
+  'sync',
+  'sync',
+  'heartbeat',
+  'commit',
+  'leave',
+  'change',
+  'wait',
+  'stale-timer'
+] as const
 /** Of the log: it stops, goes on, or has another leader. */
 const logActions = ['stop', 'go-on', 'go-on', 'take-over'] as const
 type Step = { client: number, action: (typeof actions | typeof logActions)[number], amount: number }
-const stepOf = (...actions: Step['action'][]): fc.Arbitrary<Step> => fc.record({ client: fc.nat(clientCount - 1), action: fc.constantFrom(...actions), amount: fc.nat(99) })
+const stepOf = (...actions: Step['action'][]): fc.Arbitrary<Step> =>
+  fc.record({ client: fc.nat(clientCount - 1), action: fc.constantFrom(...actions), amount: fc.nat(99) })
 const step = stepOf(...actions)
 
 /** What one client remembers: the last answer to a join that it has seen, and its static id if it has one. */
@@ -63,36 +78,67 @@ class World<Kit extends GroupKit> {
       case 'change': {
         if (action === 'change') client.metadata = `m${amount}`
         if (action === 'join-anew') client.memberId = ''
-        this.#asked.set(kit.sendJoin({
-          memberId: client.memberId,
-          instanceId,
-          rebalanceTimeoutMs: 15_000 + amount,
-          memberIdRequired: amount < 80,
-          protocols: [{ name: 'range', metadata: bytes(client.metadata) }, { name: `own-${amount % 3}`, metadata: bytes('x') }]
-        }), answer => { if (answer.kind === 'joined') this.#joined(client, answer) })
+        this.#asked.set(
+          kit.sendJoin({
+            memberId: client.memberId,
+            instanceId,
+            rebalanceTimeoutMs: 15_000 + amount,
+            memberIdRequired: amount < 80,
+            protocols: [
+              { name: 'range', metadata: bytes(client.metadata) },
+              { name: `own-${amount % 3}`, metadata: bytes('x') }
+            ]
+          }),
+          answer => {
+            if (answer.kind === 'joined') this.#joined(client, answer)
+          }
+        )
         break
       }
       case 'sync': {
         if (joined === undefined) break
         // Everybody sends an assignment that names its sender: only the leader's may ever be handed out.
-        const all = Object.fromEntries(this.clients.filter(({ memberId }) => memberId !== '').map(({ memberId: to }) => [to, `${joined.generation} ${joined.memberId} ${to}`]))
-        this.#asked.set(kit.sync(joined, all, { instanceId: instanceId! }), answer => { if (answer.kind === 'synced') this.#synced(joined.generation, answer) })
-        break
-      }
-      case 'heartbeat': kit.send({ kind: 'heartbeat', groupId: 'g', memberId, generation: generation ?? 1, instanceId }); break
-      case 'commit': {
-        const offset = ++this.#committing
-        this.#asked.set(kit.send({
-          kind: 'offset-commit', groupId: 'g', memberId, generation: generation ?? -1, instanceId: null, topics: [{ id: topic, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
-        }), answer => {
-          if (answer.kind === 'offsets-committed' && answer.errorCodes[0] === 0) this.#committed = offset
+        const all = Object.fromEntries(
+          this.clients.filter(({ memberId }) => memberId !== '').map((
+            { memberId: to }
+          ) => [to, `${joined.generation} ${joined.memberId} ${to}`])
+        )
+        this.#asked.set(kit.sync(joined, all, { instanceId: instanceId! }), answer => {
+          if (answer.kind === 'synced') this.#synced(joined.generation, answer)
         })
         break
       }
-      case 'leave': kit.send({ kind: 'leave-group', groupId: 'g', members: [{ memberId, instanceId }] }); break
-      case 'wait': kit.advance(amount ** 2); break
-      case 'stale-timer': kit.deliver({ kind: 'group-timer' }); break
-      default: if (kit instanceof LogKit) runLog(kit, action, amount)
+      case 'heartbeat':
+        kit.send({ kind: 'heartbeat', groupId: 'g', memberId, generation: generation ?? 1, instanceId })
+        break
+      case 'commit': {
+        const offset = ++this.#committing
+        this.#asked.set(
+          kit.send({
+            kind: 'offset-commit',
+            groupId: 'g',
+            memberId,
+            generation: generation ?? -1,
+            instanceId: null,
+            topics: [{ id: topic, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
+          }),
+          answer => {
+            if (answer.kind === 'offsets-committed' && answer.errorCodes[0] === 0) this.#committed = offset
+          }
+        )
+        break
+      }
+      case 'leave':
+        kit.send({ kind: 'leave-group', groupId: 'g', members: [{ memberId, instanceId }] })
+        break
+      case 'wait':
+        kit.advance(amount ** 2)
+        break
+      case 'stale-timer':
+        kit.deliver({ kind: 'group-timer' })
+        break
+      default:
+        if (kit instanceof LogKit) runLog(kit, action, amount)
     }
     this.look()
   }
@@ -104,7 +150,9 @@ class World<Kit extends GroupKit> {
     for (const [correlation, answer] of answers) this.#asked.get(correlation)?.(answer)
     for (const [generation, assigners] of this.assigners) {
       if (assigners.size > 1) throw new Error('two members assigned')
-      for (const assigner of assigners) if (!this.leaders.get(generation)?.has(assigner)) throw new Error('a follower assigned')
+      for (const assigner of assigners) {
+        if (!this.leaders.get(generation)?.has(assigner)) throw new Error('a follower assigned')
+      }
     }
   }
 
@@ -136,11 +184,15 @@ class World<Kit extends GroupKit> {
     const state = this.kit.state()
     if (state !== 'Empty' && state !== 'Dead') throw new Error(`left ${state}`)
     const [committed] = this.kit.committed()
-    if (this.#committed >= 0 && !(Number(committed?.split('=')[1]) >= this.#committed)) throw new Error('an acknowledged commit is gone')
+    if (this.#committed >= 0 && !(Number(committed?.split('=')[1]) >= this.#committed)) {
+      throw new Error('an acknowledged commit is gone')
+    }
     if (this.kit.timers.size > 1) throw new Error('timers are left')
     this.kit.ask('groups-deleted', { kind: 'delete-groups', groupIds: ['g'] })
     const { bytes, committedPartitions } = this.kit.coordinator.usage
-    if (bytes !== 0 || committedPartitions !== 0 || this.kit.timers.size !== 0) throw new Error('something is left behind')
+    if (bytes !== 0 || committedPartitions !== 0 || this.kit.timers.size !== 0) {
+      throw new Error('something is left behind')
+    }
   }
 }
 
@@ -155,49 +207,66 @@ function add (map: Map<number, Set<string>>, generation: number, name: string): 
 }
 
 t.test('whatever clients do, the invariants hold', t => {
-  const property = fc.property(fc.constantFrom(0, 50), fc.array(step, { maxLength: 120, size: 'max' }), (delayMs, steps) => {
-    const world = new World(new GroupKit({ ...config, initialRebalanceDelayMs: delayMs }))
-    for (const each of steps) world.run(each)
-    world.end()
-  })
+  const property = fc.property(
+    fc.constantFrom(0, 50),
+    fc.array(step, { maxLength: 120, size: 'max' }),
+    (delayMs, steps) => {
+      const world = new World(new GroupKit({ ...config, initialRebalanceDelayMs: delayMs }))
+      for (const each of steps) world.run(each)
+      world.end()
+    }
+  )
   t.doesNotThrow(() => fc.assert(property, { numRuns: Number(process.env.RINGMQ_TEST_RUNS ?? 400) }))
   t.end()
 })
 
 t.test('whatever the log does, too', t => {
-  const property = fc.property(fc.constantFrom(0, 50), fc.array(stepOf(...actions, ...logActions), { maxLength: 150, size: 'max' }), (delayMs, steps) => {
-    const world = new World(new LogKit({ ...config, initialRebalanceDelayMs: delayMs }))
-    for (const each of steps) world.run(each)
-    runLog(world.kit, 'go-on', 0)
-    world.end()
-  })
+  const property = fc.property(
+    fc.constantFrom(0, 50),
+    fc.array(stepOf(...actions, ...logActions), { maxLength: 150, size: 'max' }),
+    (delayMs, steps) => {
+      const world = new World(new LogKit({ ...config, initialRebalanceDelayMs: delayMs }))
+      for (const each of steps) world.run(each)
+      runLog(world.kit, 'go-on', 0)
+      world.end()
+    }
+  )
   t.doesNotThrow(() => fc.assert(property, { numRuns: Number(process.env.RINGMQ_TEST_RUNS ?? 400) }))
   t.end()
 })
 
 t.test('clients that behave reach a stable generation with everybody in it', t => {
-  const property = fc.property(fc.constantFrom(0, 50), fc.integer({ min: 1, max: 4 }), fc.array(step, { maxLength: 60, size: 'max' }), (delayMs, count, steps) => {
-    const world = new World(new GroupKit({ ...config, initialRebalanceDelayMs: delayMs }))
-    for (const each of steps) world.run(each)
-    world.kit.advance(1_000_000)
-    world.look()
-    const members = Array.from({ length: count }, () => world.kit.enter())
-    let joins = members.map(({ joining }) => joining)
-    for (let round = 0; round < 8; round++) {
-      world.kit.advance(1_000)
-      joins = joins.map((joining, index) => {
-        if (world.kit.waits(joining)) return joining
-        const joined = world.kit.answer('joined', joining)
-        return world.kit.heartbeat(joined) === 0 ? joining : world.kit.sendJoin({ memberId: members[index]!.memberId })
-      })
+  const property = fc.property(
+    fc.constantFrom(0, 50),
+    fc.integer({ min: 1, max: 4 }),
+    fc.array(step, { maxLength: 60, size: 'max' }),
+    (delayMs, count, steps) => {
+      const world = new World(new GroupKit({ ...config, initialRebalanceDelayMs: delayMs }))
+      for (const each of steps) world.run(each)
+      world.kit.advance(1_000_000)
+      world.look()
+      const members = Array.from({ length: count }, () => world.kit.enter())
+      let joins = members.map(({ joining }) => joining)
+      for (let round = 0; round < 8; round++) {
+        world.kit.advance(1_000)
+        joins = joins.map((joining, index) => {
+          if (world.kit.waits(joining)) return joining
+          const joined = world.kit.answer('joined', joining)
+          return world.kit.heartbeat(joined) === 0
+            ? joining
+            : world.kit.sendJoin({ memberId: members[index]!.memberId })
+        })
+      }
+      const joined = joins.map(joining => world.kit.answer('joined', joining))
+      const followers = joined.filter(({ leader, memberId }) => leader !== memberId).map(each => world.kit.sync(each))
+      const leader = joined.find(({ leader, memberId }) => leader === memberId)!
+      world.kit.sync(leader, Object.fromEntries(leader.members.map(({ memberId }) => [memberId, memberId])))
+      for (const sync of followers) {
+        if (world.kit.answer('synced', sync).errorCode !== 0) throw new Error('a follower was refused')
+      }
+      if (world.kit.state() !== 'Stable' || leader.members.length !== count) throw new Error('not everybody came in')
     }
-    const joined = joins.map(joining => world.kit.answer('joined', joining))
-    const followers = joined.filter(({ leader, memberId }) => leader !== memberId).map(each => world.kit.sync(each))
-    const leader = joined.find(({ leader, memberId }) => leader === memberId)!
-    world.kit.sync(leader, Object.fromEntries(leader.members.map(({ memberId }) => [memberId, memberId])))
-    for (const sync of followers) if (world.kit.answer('synced', sync).errorCode !== 0) throw new Error('a follower was refused')
-    if (world.kit.state() !== 'Stable' || leader.members.length !== count) throw new Error('not everybody came in')
-  })
+  )
   t.doesNotThrow(() => fc.assert(property, { numRuns: 100 }))
   t.end()
 })

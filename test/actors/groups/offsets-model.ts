@@ -18,7 +18,9 @@ export class OffsetsModel {
 
   apply (entry: GroupEntry): void {
     switch (entry.kind) {
-      case 'offsets': this.#say(entry, undefined); break
+      case 'offsets':
+        this.#say(entry, undefined)
+        break
       case 'offsets-pending': {
         const { producerId, number } = entry
         if (number <= (this.#ended.get(producerId) ?? 0) || number < (this.#open.get(producerId) ?? 0)) break
@@ -37,28 +39,49 @@ export class OffsetsModel {
         }
         break
       }
-      case 'offsets-gone': this.#forget(entry.topics.flatMap(([topic, partitions]) => partitions.map(partition => `${entry.id} ${topic}-${partition}`))); break
-      case 'gone': if (entry.at === null) this.#forget(this.#said.filter(({ key }) => key.startsWith(`${entry.id} `)).map(({ key }) => key)); break
-      case 'topic-gone': this.#said = this.#said.filter(({ key }) => !key.includes(` ${entry.id}-`)); break
+      case 'offsets-gone':
+        this.#forget(
+          entry.topics.flatMap(([topic, partitions]) =>
+            partitions.map(partition => `${entry.id} ${topic}-${partition}`)
+          )
+        )
+        break
+      case 'gone':
+        if (entry.at === null) {
+          this.#forget(this.#said.filter(({ key }) => key.startsWith(`${entry.id} `)).map(({ key }) => key))
+        }
+        break
+      case 'topic-gone':
+        this.#said = this.#said.filter(({ key }) => !key.includes(` ${entry.id}-`))
+        break
       default:
     }
   }
 
   /** As `group topic-partition=offset`, sorted. */
   get committed (): string[] {
-    const newest = new Map(this.#said.filter(({ state }) => state === 'committed').map(({ key, offset }) => [key, offset[1]]))
+    const newest = new Map(
+      this.#said.filter(({ state }) => state === 'committed').map(({ key, offset }) => [key, offset[1]])
+    )
     return Array.from(newest, ([key, offset]) => `${key}=${offset}`).toSorted()
   }
 
   /** The same of what waits for a transaction and may still count, without the offset: the newest of each producer. */
   get pending (): string[] {
-    const pending = this.#said.filter((said, index) => said.state === 'pending' && index > this.#lastCommitted(said.key))
+    const pending = this.#said.filter((said, index) =>
+      said.state === 'pending' && index > this.#lastCommitted(said.key)
+    )
     return [...new Set(pending.map(({ key, transaction }) => `${key} of ${transaction!.producerId}`))].toSorted()
   }
 
-  #say ({ id, topics }: Extract<GroupEntry, { kind: 'offsets' | 'offsets-pending' }>, transaction: Said['transaction']): void {
+  #say (
+    { id, topics }: Extract<GroupEntry, { kind: 'offsets' | 'offsets-pending' }>,
+    transaction: Said['transaction']
+  ): void {
     const state = transaction === undefined ? 'committed' : 'pending'
-    for (const [topic, offsets] of topics) for (const offset of offsets) this.#said.push({ key: `${id} ${topic}-${offset[0]}`, offset, transaction, state })
+    for (const [topic, offsets] of topics) {
+      for (const offset of offsets) this.#said.push({ key: `${id} ${topic}-${offset[0]}`, offset, transaction, state })
+    }
   }
 
   /** What is committed there goes, and all that it had outdated. */
@@ -69,7 +92,11 @@ export class OffsetsModel {
     }
   }
 
-  #lastCommitted (key: string): number { return this.#said.findLastIndex(said => said.key === key && said.state === 'committed') }
+  #lastCommitted (key: string): number {
+    return this.#said.findLastIndex(said => said.key === key && said.state === 'committed')
+  }
 
-  #pendingOf (producerId: number): Said[] { return this.#said.filter(({ state, transaction }) => state === 'pending' && transaction?.producerId === producerId) }
+  #pendingOf (producerId: number): Said[] {
+    return this.#said.filter(({ state, transaction }) => state === 'pending' && transaction?.producerId === producerId)
+  }
 }

@@ -21,7 +21,15 @@ t.test('a newcomer is told its id first, then leads a generation of its own', t 
   t.match(first.memberId, /^client-[0-9a-f]{32}$/)
   t.equal(kit.state(), 'Empty')
   const joined = kit.answer('joined', kit.sendJoin({ memberId: first.memberId }))
-  t.match(joined, { errorCode: 0, generation: 1, leader: first.memberId, memberId: first.memberId, protocolName: 'range', protocolType: 'consumer', skipAssignment: false })
+  t.match(joined, {
+    errorCode: 0,
+    generation: 1,
+    leader: first.memberId,
+    memberId: first.memberId,
+    protocolName: 'range',
+    protocolType: 'consumer',
+    skipAssignment: false
+  })
   t.same(joined.members.map(member => [member.memberId, text(member.metadata)]), [[first.memberId, 'm']])
   t.equal(kit.state(), 'CompletingRebalance')
   const synced = kit.answer('synced', kit.sync(joined, { [first.memberId]: 'all' }))
@@ -232,7 +240,11 @@ t.test('a rebalance does not wait long for a newcomer that does not come with it
 
 t.test('a repeated join tells what is known already, unless it says something new', t => {
   const { kit, a, b, joinedB } = pair()
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: b })), { errorCode: 0, generation: joinedB.generation, members: [] })
+  t.match(kit.answer('joined', kit.sendJoin({ memberId: b })), {
+    errorCode: 0,
+    generation: joinedB.generation,
+    members: []
+  })
   t.equal(kit.state(), 'Stable')
   const changed = kit.sendJoin({ memberId: b, protocols: [{ name: 'range', metadata: bytes('other') }] })
   t.ok(kit.waits(changed))
@@ -288,17 +300,32 @@ t.test('the group takes the protocol that most members like and all understand',
   t.equal(joined.protocolName, 'range')
   t.same(joined.members.map(member => text(member.metadata)), ['range', 'range', 'range'])
   t.notOk(kit.waits(b.joining) || kit.waits(c.joining))
-  t.equal(kit.answer('joined', kit.sendJoin({ protocols: protocols('sticky') })).errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-  t.equal(kit.answer('joined', kit.sendJoin({ protocolType: 'connect' })).errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+  t.equal(
+    kit.answer('joined', kit.sendJoin({ protocols: protocols('sticky') })).errorCode,
+    ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+  )
+  t.equal(
+    kit.answer('joined', kit.sendJoin({ protocolType: 'connect' })).errorCode,
+    ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+  )
   t.equal(kit.answer('joined', kit.sendJoin({ protocols: [] })).errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   t.end()
 })
 
 t.test('requests that do not fit are refused', t => {
   const { kit, a, joinedA, joinedB } = pair()
-  const sync = (fields: object) => kit.ask('synced', {
-    kind: 'sync-group', groupId: 'g', generation: joinedB.generation, memberId: joinedB.memberId, instanceId: null, protocolType: null, protocolName: null, assignments: [], ...fields
-  }).errorCode
+  const sync = (fields: object) =>
+    kit.ask('synced', {
+      kind: 'sync-group',
+      groupId: 'g',
+      generation: joinedB.generation,
+      memberId: joinedB.memberId,
+      instanceId: null,
+      protocolType: null,
+      protocolName: null,
+      assignments: [],
+      ...fields
+    }).errorCode
   t.equal(sync({}), 0)
   t.equal(sync({ protocolType: 'consumer', protocolName: 'range' }), 0)
   t.equal(sync({ protocolType: 'connect' }), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
@@ -310,16 +337,31 @@ t.test('requests that do not fit are refused', t => {
   t.equal(sync({ instanceId: 'i' }), ErrorCode.UNKNOWN_MEMBER_ID)
   t.equal(kit.heartbeat({ memberId: 'x', generation: joinedA.generation }), ErrorCode.UNKNOWN_MEMBER_ID)
   t.equal(kit.heartbeat({ memberId: a, generation: 99 }), ErrorCode.ILLEGAL_GENERATION)
-  t.equal(kit.ask('heartbeat-taken', { kind: 'heartbeat', groupId: '', memberId: a, generation: 1, instanceId: null }).errorCode, ErrorCode.INVALID_GROUP_ID)
-  t.equal(kit.ask('heartbeat-taken', { kind: 'heartbeat', groupId: 'no', memberId: a, generation: 1, instanceId: null }).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
+  t.equal(
+    kit.ask('heartbeat-taken', { kind: 'heartbeat', groupId: '', memberId: a, generation: 1, instanceId: null })
+      .errorCode,
+    ErrorCode.INVALID_GROUP_ID
+  )
+  t.equal(
+    kit.ask('heartbeat-taken', { kind: 'heartbeat', groupId: 'no', memberId: a, generation: 1, instanceId: null })
+      .errorCode,
+    ErrorCode.UNKNOWN_MEMBER_ID
+  )
   t.equal(kit.answer('joined', kit.sendJoin({ memberId: 'x' })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   t.equal(kit.answer('joined', kit.sendJoin({ memberId: 'x', groupId: 'none' })).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   t.equal(kit.answer('joined', kit.sendJoin({ groupId: '' })).errorCode, ErrorCode.INVALID_GROUP_ID)
   t.equal(kit.answer('joined', kit.sendJoin({ sessionTimeoutMs: 5_999 })).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
-  t.equal(kit.answer('joined', kit.sendJoin({ sessionTimeoutMs: 1_800_001 })).errorCode, ErrorCode.INVALID_SESSION_TIMEOUT)
+  t.equal(
+    kit.answer('joined', kit.sendJoin({ sessionTimeoutMs: 1_800_001 })).errorCode,
+    ErrorCode.INVALID_SESSION_TIMEOUT
+  )
   t.same(kit.leave({ memberId: 'x', instanceId: null }), [ErrorCode.UNKNOWN_MEMBER_ID])
   t.equal(kit.ask('left', { kind: 'leave-group', groupId: '', members: [] }).errorCode, ErrorCode.INVALID_GROUP_ID)
-  t.same(kit.ask('left', { kind: 'leave-group', groupId: 'none', members: [{ memberId: 'x', instanceId: null }] }).members.map(m => m.errorCode), [ErrorCode.UNKNOWN_MEMBER_ID])
+  t.same(
+    kit.ask('left', { kind: 'leave-group', groupId: 'none', members: [{ memberId: 'x', instanceId: null }] }).members
+      .map(m => m.errorCode),
+    [ErrorCode.UNKNOWN_MEMBER_ID]
+  )
   t.equal(kit.state(), 'Stable')
   t.end()
 })
@@ -327,7 +369,14 @@ t.test('requests that do not fit are refused', t => {
 t.test('several members leave with one request, newcomers too', t => {
   const { kit, a, b } = pair()
   const c = kit.ask('joined', joinFields())
-  t.same(kit.leave({ memberId: c.memberId, instanceId: null }, { memberId: b, instanceId: null }, { memberId: 'x', instanceId: null }), [0, 0, ErrorCode.UNKNOWN_MEMBER_ID])
+  t.same(
+    kit.leave(
+      { memberId: c.memberId, instanceId: null },
+      { memberId: b, instanceId: null },
+      { memberId: 'x', instanceId: null }
+    ),
+    [0, 0, ErrorCode.UNKNOWN_MEMBER_ID]
+  )
   t.equal(kit.state(), 'PreparingRebalance')
   t.same(kit.leave({ memberId: a, instanceId: null }), [0])
   t.equal(kit.state(), 'Empty')
@@ -345,7 +394,10 @@ t.test('a member that leaves gets answers to what it waits for', t => {
 
 /** A consumer's metadata, as far as all versions have it. */
 function subscription (...topics: string[]): Uint8Array {
-  return Buffer.concat([Buffer.from([0, 0, 0, 0, 0, topics.length]), ...topics.flatMap(topic => [Buffer.from([0, topic.length]), bytes(topic)])])
+  return Buffer.concat([
+    Buffer.from([0, 0, 0, 0, 0, topics.length]),
+    ...topics.flatMap(topic => [Buffer.from([0, topic.length]), bytes(topic)])
+  ])
 }
 
 t.test('static members', t => {
@@ -354,14 +406,24 @@ t.test('static members', t => {
     const old = kit.answer('joined', kit.sendJoin({ instanceId: 'i' }))
     kit.sync(old, { [old.memberId]: 'all' }, { instanceId: 'i' })
     const joined = kit.answer('joined', kit.sendJoin({ instanceId: 'i' }))
-    t.match(joined, { errorCode: 0, generation: 1, leader: joined.memberId, skipAssignment: true, members: [{ memberId: joined.memberId, instanceId: 'i' }] })
+    t.match(joined, {
+      errorCode: 0,
+      generation: 1,
+      leader: joined.memberId,
+      skipAssignment: true,
+      members: [{ memberId: joined.memberId, instanceId: 'i' }]
+    })
     t.not(joined.memberId, old.memberId)
     t.equal(text(kit.answer('synced', kit.sync(joined, {}, { instanceId: 'i' })).assignment), 'all')
     t.equal(kit.heartbeat(old, 'i'), ErrorCode.FENCED_INSTANCE_ID)
     t.equal(kit.heartbeat(old), ErrorCode.UNKNOWN_MEMBER_ID)
     t.equal(kit.heartbeat(joined, 'i'), 0)
     const ofOldClient = kit.answer('joined', kit.sendJoin({ instanceId: 'i', canSkipAssignment: false }))
-    t.match(ofOldClient, { leader: joined.memberId, skipAssignment: false, members: [] }, 'it must not take itself for the leader')
+    t.match(
+      ofOldClient,
+      { leader: joined.memberId, skipAssignment: false, members: [] },
+      'it must not take itself for the leader'
+    )
     kit.advance(9_000)
     t.equal(kit.heartbeat(ofOldClient, 'i'), 0)
     kit.advance(10_001)
@@ -382,11 +444,18 @@ t.test('static members', t => {
   t.test('one that is alone may come back with any protocol, one among others only with theirs', t => {
     const kit = new GroupKit()
     const protocols = (...names: string[]) => names.map(name => ({ name, metadata: bytes(name) }))
-    kit.sync(kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })), {}, { instanceId: 'i' })
+    kit.sync(
+      kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })),
+      {},
+      { instanceId: 'i' }
+    )
     const joined = kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('sticky') }))
     t.match(joined, { errorCode: 0, generation: 2, protocolName: 'sticky' })
     const other = kit.sendJoin({ instanceId: 'j', protocols: protocols('sticky') })
-    t.equal(kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })).errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
+    t.equal(
+      kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: protocols('range') })).errorCode,
+      ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+    )
     t.ok(kit.waits(other))
     t.end()
   })
@@ -441,7 +510,11 @@ t.test('static members', t => {
 
   t.test('one that reads other topics than before gets them by a rebalance', t => {
     const kit = new GroupKit()
-    const join = (...topics: string[]) => kit.answer('joined', kit.sendJoin({ instanceId: 'i', protocols: [{ name: 'range', metadata: subscription(...topics) }] }))
+    const join = (...topics: string[]) =>
+      kit.answer(
+        'joined',
+        kit.sendJoin({ instanceId: 'i', protocols: [{ name: 'range', metadata: subscription(...topics) }] })
+      )
     kit.sync(join('a', 'b'), {}, { instanceId: 'i' })
     t.match(join('b', 'a'), { generation: 1 })
     t.match(join('b', 'a', 'c'), { generation: 2, skipAssignment: false })
@@ -451,7 +524,10 @@ t.test('static members', t => {
   t.test('an administrator removes one by its instance id', t => {
     const kit = new GroupKit()
     kit.sync(kit.answer('joined', kit.sendJoin({ instanceId: 'i' })), {}, { instanceId: 'i' })
-    t.same(kit.leave({ memberId: '', instanceId: 'none' }, { memberId: 'x', instanceId: 'i' }), [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_INSTANCE_ID])
+    t.same(kit.leave({ memberId: '', instanceId: 'none' }, { memberId: 'x', instanceId: 'i' }), [
+      ErrorCode.UNKNOWN_MEMBER_ID,
+      ErrorCode.FENCED_INSTANCE_ID
+    ])
     t.same(kit.leave({ memberId: '', instanceId: 'i' }), [0])
     t.equal(kit.state(), 'Empty')
     t.end()
@@ -464,7 +540,10 @@ t.test('bounds', t => {
     const { kit, b } = pair(new GroupKit({ membersMax: 2 }))
     const c = kit.ask('joined', joinFields())
     t.equal(c.errorCode, ErrorCode.MEMBER_ID_REQUIRED)
-    t.match(kit.answer('joined', kit.sendJoin({ memberId: c.memberId })), { errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED, memberId: '' })
+    t.match(kit.answer('joined', kit.sendJoin({ memberId: c.memberId })), {
+      errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED,
+      memberId: ''
+    })
     t.equal(kit.state(), 'Stable')
     kit.leave({ memberId: b, instanceId: null })
     t.ok(kit.waits(kit.enter().joining))
@@ -490,7 +569,10 @@ t.test('bounds', t => {
   t.test('members of all groups: each has a timer', t => {
     const kit = new GroupKit({ allMembersMax: 3 })
     const joins = ['a', 'a', 'b', 'c'].map(groupId => kit.ask('joined', joinFields({ groupId })))
-    t.same(joins.map(({ errorCode }) => errorCode), [...Array(3).fill(ErrorCode.MEMBER_ID_REQUIRED), ErrorCode.COORDINATOR_NOT_AVAILABLE])
+    t.same(joins.map(({ errorCode }) => errorCode), [
+      ...Array(3).fill(ErrorCode.MEMBER_ID_REQUIRED),
+      ErrorCode.COORDINATOR_NOT_AVAILABLE
+    ])
     const { memberId } = joins[2]!
     const joining = kit.sendJoin({ groupId: 'b', memberId })
     kit.advance(200)
@@ -506,7 +588,10 @@ t.test('bounds', t => {
     t.equal(kit.coordinator.groupCount, 0)
     const { joining, memberId } = kit.enter()
     const joined = kit.answer('joined', joining)
-    t.equal(kit.answer('synced', kit.sync(joined, { [memberId]: 'x'.repeat(5_000) })).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    t.equal(
+      kit.answer('synced', kit.sync(joined, { [memberId]: 'x'.repeat(5_000) })).errorCode,
+      ErrorCode.COORDINATOR_NOT_AVAILABLE
+    )
     t.equal(kit.state(), 'CompletingRebalance')
     t.equal(kit.answer('synced', kit.sync(joined, { [memberId]: 'x' })).errorCode, 0)
     t.end()
@@ -523,7 +608,12 @@ t.test('what a request lends is copied', t => {
   t.equal(text(joined.members[0]!.metadata), 'mine')
   kit.sync(joined, { [memberId]: 'a' })
   const { groups } = kit.ask('groups-described', { kind: 'describe-groups', groupIds: ['g', 'none'] })
-  t.match(groups[0], { state: 'Stable', protocolType: 'consumer', protocolName: 'range', members: [{ memberId, instanceId: null, clientId: 'client', clientHost: '/127.0.0.1' }] })
+  t.match(groups[0], {
+    state: 'Stable',
+    protocolType: 'consumer',
+    protocolName: 'range',
+    members: [{ memberId, instanceId: null, clientId: 'client', clientHost: '/127.0.0.1' }]
+  })
   t.same(groups[0]!.members.map(member => [text(member.metadata), text(member.assignment)]), [['mine', 'a']])
   t.match(groups[1], { state: 'Dead', errorCode: 0, members: [] })
   t.end()

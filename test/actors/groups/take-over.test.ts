@@ -20,7 +20,12 @@ function pair (kit = new LogKit()): { kit: LogKit, a: Joined, b: Joined } {
 }
 
 const commitOf = ({ memberId, generation }: Joined, offset: number) => ({
-  kind: 'offset-commit' as const, groupId: 'g', generation, memberId, instanceId: null, topics: [{ id: 't' as TopicId, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
+  kind: 'offset-commit' as const,
+  groupId: 'g',
+  generation,
+  memberId,
+  instanceId: null,
+  topics: [{ id: 't' as TopicId, partitions: [{ partition: 0, offset, leaderEpoch: 1, metadata: null }] }]
 })
 
 t.test('each answer of a rebalance waits until what it tells of is committed', t => {
@@ -57,7 +62,13 @@ t.test('what comes for a group while its step waits for the log is handled after
   kit.commits = false
   const [again, andB] = [kit.sendJoin({ memberId: a.memberId }), kit.sendJoin({ memberId: b.memberId })]
   const committing = kit.send(commitOf(a, 7))
-  const beating = kit.send({ kind: 'heartbeat', groupId: 'g', generation: a.generation, memberId: a.memberId, instanceId: null })
+  const beating = kit.send({
+    kind: 'heartbeat',
+    groupId: 'g',
+    generation: a.generation,
+    memberId: a.memberId,
+    instanceId: null
+  })
   const other = kit.send(commitOf({ ...a, memberId: '', generation: -1 }, 7))
   t.ok([again, andB, committing, beating, other].every(each => kit.waits(each)))
   kit.commitAll()
@@ -77,7 +88,9 @@ t.test('so many requests wait, and no more', t => {
   t.equal(kit.answer('joined', busy).errorCode, UNKNOWN_MEMBER_ID)
   kit.advance(60_000)
   t.equal(kit.log.pending.length, 1, 'the rebalance ends without anybody')
-  const beats = [1, 2, 3].map(() => kit.send({ kind: 'heartbeat', groupId: 'g', generation: a.generation, memberId: a.memberId, instanceId: null }))
+  const beats = [1, 2, 3].map(() =>
+    kit.send({ kind: 'heartbeat', groupId: 'g', generation: a.generation, memberId: a.memberId, instanceId: null })
+  )
   t.same(beats.map(beat => kit.isSentOn(beat)), [false, false, true])
   kit.commitAll()
   t.same(beats.map(beat => kit.waits(beat)), [false, false, false])
@@ -96,7 +109,7 @@ t.test('commits do not wait for one another', t => {
   t.end()
 })
 
-t.test('time that the log takes is nobody\'s fault', t => {
+t.test("time that the log takes is nobody's fault", t => {
   const { kit, a, b } = pair()
   kit.commits = false
   const joins = [a, b].map(({ memberId }) => kit.sendJoin({ memberId }))
@@ -148,7 +161,11 @@ t.test('4: it dies between the generation and its assignment', t => {
   t.equal(kit.state(), 'PreparingRebalance')
   t.equal(kit.heartbeat({ ...a, generation: a.generation + 1 }), REBALANCE_IN_PROGRESS)
   const again = [a, b].map(({ memberId }) => kit.sendJoin({ memberId }))
-  t.same(again.map(joining => kit.answer('joined', joining).generation), [a.generation + 2, a.generation + 2], 'which is given to nobody else')
+  t.same(
+    again.map(joining => kit.answer('joined', joining).generation),
+    [a.generation + 2, a.generation + 2],
+    'which is given to nobody else'
+  )
   t.equal(kit.answer('joined', again[0]!).leader, a.memberId)
   t.end()
 })
@@ -180,7 +197,10 @@ t.test('5: a member leaves, and the coordinator dies before the next generation:
   t.equal(kit.state(), 'Stable')
   kit.advance(2)
   t.equal(kit.heartbeat(a), REBALANCE_IN_PROGRESS)
-  t.match(kit.answer('joined', kit.sendJoin({ memberId: a.memberId })), { generation: a.generation + 1, members: [{ memberId: a.memberId }] })
+  t.match(kit.answer('joined', kit.sendJoin({ memberId: a.memberId })), {
+    generation: a.generation + 1,
+    members: [{ memberId: a.memberId }]
+  })
   t.end()
 })
 
@@ -233,7 +253,11 @@ t.test('8: a commit waits while its member is removed: it was decided before, an
   const { kit, a, b } = pair()
   kit.commits = false
   const committing = kit.send(commitOf(b, 9))
-  const leaving = kit.send({ kind: 'leave-group', groupId: 'g', members: [a, b].map(({ memberId }) => ({ memberId, instanceId: null })) })
+  const leaving = kit.send({
+    kind: 'leave-group',
+    groupId: 'g',
+    members: [a, b].map(({ memberId }) => ({ memberId, instanceId: null }))
+  })
   t.ok(kit.waits(committing) && kit.waits(leaving))
   kit.commits = true
   kit.commitAll()
@@ -290,10 +314,23 @@ t.test('a group that grows too large for the log takes nobody more', t => {
   const protocols = [{ name: 'range', metadata: new Uint8Array(1_800) }]
   const first = kit.answer('joined', kit.sendJoin({ protocols, memberIdRequired: false }))
   t.equal(first.errorCode, 0)
-  t.equal(kit.answer('joined', kit.sendJoin({ protocols, memberIdRequired: false })).errorCode, ErrorCode.GROUP_MAX_SIZE_REACHED)
-  t.equal(kit.answer('joined', kit.sendJoin({ protocols, memberId: first.memberId })).errorCode, 0, 'who is in it comes again')
-  t.equal(kit.answer('synced', kit.sync(first, { [first.memberId]: 'x'.repeat(4_001) })).errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
-  t.equal(kit.commit({ memberId: 'x', metadata: 'x'.repeat(4_001), groupId: 'h' }), ErrorCode.INVALID_COMMIT_OFFSET_SIZE)
+  t.equal(
+    kit.answer('joined', kit.sendJoin({ protocols, memberIdRequired: false })).errorCode,
+    ErrorCode.GROUP_MAX_SIZE_REACHED
+  )
+  t.equal(
+    kit.answer('joined', kit.sendJoin({ protocols, memberId: first.memberId })).errorCode,
+    0,
+    'who is in it comes again'
+  )
+  t.equal(
+    kit.answer('synced', kit.sync(first, { [first.memberId]: 'x'.repeat(4_001) })).errorCode,
+    ErrorCode.UNKNOWN_SERVER_ERROR
+  )
+  t.equal(
+    kit.commit({ memberId: 'x', metadata: 'x'.repeat(4_001), groupId: 'h' }),
+    ErrorCode.INVALID_COMMIT_OFFSET_SIZE
+  )
   t.end()
 })
 
@@ -315,9 +352,15 @@ t.test('names count for the size of a partition, and its members still rebalance
   for (const name of ['protocolType', 'groupId', 'clientId']) {
     const kit = new LogKit({ bytesMax: 50_000 })
     const { memberId } = kit.answer('joined', kit.sendJoin({ memberIdRequired: false }))
-    const codes = Array.from({ length: 10 }, (_, index) => kit.answer('joined', kit.sendJoin({
-      groupId: `other ${index}`, [name]: 'ä'.repeat(5000) + index, memberIdRequired: false
-    })).errorCode)
+    const codes = Array.from({ length: 10 }, (_, index) =>
+      kit.answer(
+        'joined',
+        kit.sendJoin({
+          groupId: `other ${index}`,
+          [name]: 'ä'.repeat(5000) + index,
+          memberIdRequired: false
+        })
+      ).errorCode)
     t.same(codes, [0, 0, 0, 0, ...Array(6).fill(ErrorCode.COORDINATOR_NOT_AVAILABLE)], name)
     for (let partition = 0; kit.commit({ groupId: 'filler', partition }) === 0 && partition < 1000;) partition++
     t.equal(kit.answer('joined', kit.sendJoin({ memberId })).errorCode, 0)

@@ -10,15 +10,45 @@ import { GroupKit, place } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'
 
 const {
-  NONE, CONCURRENT_TRANSACTIONS, ILLEGAL_GENERATION, INVALID_COMMIT_OFFSET_SIZE, INVALID_PRODUCER_ID_MAPPING, NETWORK_EXCEPTION, NON_EMPTY_GROUP, PRODUCER_FENCED,
-  TRANSACTION_ABORTABLE, UNKNOWN_MEMBER_ID, UNSTABLE_OFFSET_COMMIT
+  NONE,
+  CONCURRENT_TRANSACTIONS,
+  ILLEGAL_GENERATION,
+  INVALID_COMMIT_OFFSET_SIZE,
+  INVALID_PRODUCER_ID_MAPPING,
+  NETWORK_EXCEPTION,
+  NON_EMPTY_GROUP,
+  PRODUCER_FENCED,
+  TRANSACTION_ABORTABLE,
+  UNKNOWN_MEMBER_ID,
+  UNSTABLE_OFFSET_COMMIT
 } = ErrorCode
 const topic = 't' as TopicId
 
-interface Part { producerId?: number, offset?: number, partition?: number, generation?: number, memberId?: string, instanceId?: string | null, adds?: boolean, connection?: number }
+interface Part {
+  producerId?: number
+  offset?: number
+  partition?: number
+  generation?: number
+  memberId?: string
+  instanceId?: string | null
+  adds?: boolean
+  connection?: number
+}
 
 /** As a producer sends its consumer's offsets. */
-function send (kit: GroupKit, { producerId = 7, offset = 9, partition = 0, generation = -1, memberId = '', instanceId = null, adds = false, connection = 5 }: Part = {}): number {
+function send (
+  kit: GroupKit,
+  {
+    producerId = 7,
+    offset = 9,
+    partition = 0,
+    generation = -1,
+    memberId = '',
+    instanceId = null,
+    adds = false,
+    connection = 5
+  }: Part = {}
+): number {
   return kit.send({
     kind: 'transaction-offset-commit',
     groupId: 'g',
@@ -34,7 +64,8 @@ function send (kit: GroupKit, { producerId = 7, offset = 9, partition = 0, gener
   })
 }
 
-const codeOf = (kit: GroupKit, correlation: number): number => kit.answer('offsets-committed', correlation).errorCodes[0]!
+const codeOf = (kit: GroupKit, correlation: number): number =>
+  kit.answer('offsets-committed', correlation).errorCodes[0]!
 
 /** The same, and the transaction's coordinator says yes. */
 function commit (kit: GroupKit, part: Part = {}, number = 1): number {
@@ -48,7 +79,11 @@ function mark (kit: GroupKit, isCommit = true, number = 1, producerId = 7): numb
 }
 
 const fetch = (kit: GroupKit, requiresStable = false, partition = 0): number =>
-  kit.send({ kind: 'offset-fetch', groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [partition] }], isPartial: false }], requiresStable })
+  kit.send({
+    kind: 'offset-fetch',
+    groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [partition] }], isPartial: false }],
+    requiresStable
+  })
 
 function fetched (kit: GroupKit, correlation: number): number[] {
   const { offset, errorCode } = kit.answer('offsets-fetched', correlation).groups[0]!.topics[0]!.partitions[0]!
@@ -67,7 +102,10 @@ t.test('offsets count when their transaction is committed, and each answer waits
   kit.commit({ offset: 5 })
   kit.commits = false
   const committing = send(kit, { adds: true })
-  t.match([...kit.questions.values()], [{ transactionalId: 'of 7', producerId: 7, epoch: 2, adds: true, topics: [[place.topicId, [place.partition]]] }])
+  t.match(
+    [...kit.questions.values()],
+    [{ transactionalId: 'of 7', producerId: 7, epoch: 2, adds: true, topics: [[place.topicId, [place.partition]]] }]
+  )
   kit.reply({ number: 4 })
   t.ok(kit.waits(committing))
   kit.commitAll()
@@ -90,14 +128,16 @@ t.test('offsets count when their transaction is committed, and each answer waits
 
 t.test('what producers are told when they may not commit', t => {
   const kit = new LogKit()
-  for (const [reply, errorCode] of [
-    [{ errorCode: PRODUCER_FENCED }, PRODUCER_FENCED],
-    [{ errorCode: INVALID_PRODUCER_ID_MAPPING }, INVALID_PRODUCER_ID_MAPPING],
-    [{ missing: [[place.topicId, [place.partition]]] }, TRANSACTION_ABORTABLE],
-    [{ errorCode: ErrorCode.NOT_COORDINATOR }, CONCURRENT_TRANSACTIONS],
-    [{ kind: 'undeliverable' }, CONCURRENT_TRANSACTIONS],
-    [{ kind: 'topic-unknown' }, CONCURRENT_TRANSACTIONS]
-  ] as const) {
+  for (
+    const [reply, errorCode] of [
+      [{ errorCode: PRODUCER_FENCED }, PRODUCER_FENCED],
+      [{ errorCode: INVALID_PRODUCER_ID_MAPPING }, INVALID_PRODUCER_ID_MAPPING],
+      [{ missing: [[place.topicId, [place.partition]]] }, TRANSACTION_ABORTABLE],
+      [{ errorCode: ErrorCode.NOT_COORDINATOR }, CONCURRENT_TRANSACTIONS],
+      [{ kind: 'undeliverable' }, CONCURRENT_TRANSACTIONS],
+      [{ kind: 'topic-unknown' }, CONCURRENT_TRANSACTIONS]
+    ] as const
+  ) {
     const committing = send(kit)
     kit.reply(reply)
     t.equal(codeOf(kit, committing), errorCode)
@@ -115,9 +155,12 @@ t.test('99: member and generation are judged when the transaction is known', t =
   t.equal(commit(kit, { memberId: 'somebody', generation: 1 }), UNKNOWN_MEMBER_ID)
   t.equal(commit(kit, { ...member, instanceId: 'i' }), UNKNOWN_MEMBER_ID)
   const late = send(kit, member)
-  const next = kit.answer('joined', kit.sendJoin({ memberId: joined.memberId, protocols: [{ name: 'range', metadata: new Uint8Array(9) }] }))
+  const next = kit.answer(
+    'joined',
+    kit.sendJoin({ memberId: joined.memberId, protocols: [{ name: 'range', metadata: new Uint8Array(9) }] })
+  )
   kit.reply()
-  t.equal(codeOf(kit, late), ILLEGAL_GENERATION, 'the partitions may be somebody else\'s')
+  t.equal(codeOf(kit, late), ILLEGAL_GENERATION, "the partitions may be somebody else's")
   t.equal(commit(kit, { ...member, generation: next.generation }), NONE, 'nobody has read the offsets yet')
   t.equal(kit.state(), 'CompletingRebalance')
   t.end()
@@ -201,7 +244,11 @@ t.test('95: whoever asks for offsets that are pending waits for the marker', t =
   const all = kit.send({ kind: 'offset-fetch', groups: [{ groupId: 'g', topics: null, isPartial: false }] })
   t.ok(kit.waits(all))
   kit.commit({ offset: 20 })
-  t.equal(kit.answer('offsets-fetched', all).groups[0]!.topics[0]!.partitions[0]!.offset, 20, '96: an ordinary commit outdates it')
+  t.equal(
+    kit.answer('offsets-fetched', all).groups[0]!.topics[0]!.partitions[0]!.offset,
+    20,
+    '96: an ordinary commit outdates it'
+  )
   mark(kit, true, 2)
   t.strictSame(kit.committed(), ['t-0=20'])
   t.end()
@@ -210,7 +257,8 @@ t.test('95: whoever asks for offsets that are pending waits for the marker', t =
 t.test('98: a group stays while a transaction has offsets for it', t => {
   const kit = new LogKit({ emptyRetentionMs: 1000, offsetsRetentionMs: 1000 })
   commit(kit)
-  const remove = (): number => kit.ask('groups-deleted', { kind: 'delete-groups', groupIds: ['g'] }).groups[0]!.errorCode
+  const remove = (): number =>
+    kit.ask('groups-deleted', { kind: 'delete-groups', groupIds: ['g'] }).groups[0]!.errorCode
   t.equal(remove(), NON_EMPTY_GROUP)
   kit.advance(200_000)
   t.equal(kit.state(), 'Empty')
@@ -244,7 +292,7 @@ t.test('101: the coordinator changes at any step', t => {
   const kit = new LogKit()
   const asked = send(kit)
   kit.takeOver()
-  t.ok(kit.isSentOn(asked), 'before the transaction\'s coordinator has answered')
+  t.ok(kit.isSentOn(asked), "before the transaction's coordinator has answered")
   kit.commits = false
   const undecided = send(kit)
   kit.reply()
@@ -277,7 +325,17 @@ t.test('16: a transaction whose marker does not come is looked for, and ends as 
     kit.advance(120_000)
     t.equal(kit.searches.length, transactionsTopic.partitions)
     for (const correlation of kit.searches) {
-      kit.hear({ kind: 'outcome-known', errorCode: NONE, outcome: 'unknown', number: 0, markerEpoch: -1, ...correlation === kit.searches[3] && answer, correlation } as OutcomeKnown)
+      kit.hear(
+        {
+          kind: 'outcome-known',
+          errorCode: NONE,
+          outcome: 'unknown',
+          number: 0,
+          markerEpoch: -1,
+          ...correlation === kit.searches[3] && answer,
+          correlation
+        } as OutcomeKnown
+      )
     }
     return kit.log.table.pending.has('g') ? ['pending'] : kit.committed()
   }

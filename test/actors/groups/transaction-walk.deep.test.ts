@@ -13,9 +13,30 @@ import { OffsetsModel } from './offsets-model.ts'
 
 const topic = 't' as TopicId
 const partitions = 2
-const actions = ['commit', 'commit', 'answer', 'answer', 'end', 'mark', 'mark', 'mark-again', 'plain', 'fetch', 'fetch', 'wait', 'stop', 'go-on', 'go-on', 'take-over'] as const
+const actions = [
+  'commit',
+  'commit',
+  'answer',
+  'answer',
+  'end',
+  'mark',
+  'mark',
+  'mark-again',
+  'plain',
+  'fetch',
+  'fetch',
+  'wait',
+  'stop',
+  'go-on',
+  'go-on',
+  'take-over'
+] as const
 type Step = { producer: number, action: (typeof actions)[number], amount: number }
-const step: fc.Arbitrary<Step> = fc.record({ producer: fc.nat(2), action: fc.constantFrom(...actions), amount: fc.nat(99) })
+const step: fc.Arbitrary<Step> = fc.record({
+  producer: fc.nat(2),
+  action: fc.constantFrom(...actions),
+  amount: fc.nat(99)
+})
 
 /** A transaction as its coordinator knows it, and its client. */
 interface Transaction {
@@ -28,7 +49,12 @@ interface Transaction {
 }
 
 /** One offset that was sent; each is another one. */
-interface Sent { readonly partition: number, readonly offset: number, readonly transaction: Transaction | undefined, isTaken: boolean }
+interface Sent {
+  readonly partition: number
+  readonly offset: number
+  readonly transaction: Transaction | undefined
+  isTaken: boolean
+}
 
 class World {
   readonly kit = new LogKit()
@@ -42,25 +68,52 @@ class World {
   /** What stable fetches were told, beside all that was taken before they were sent. */
   readonly #told: Array<{ readonly offset: number, readonly before: readonly Sent[] }> = []
 
-  constructor () { this.kit.acrossThreads = true }
+  constructor () {
+    this.kit.acrossThreads = true
+  }
 
-  #transaction (producerId: number, number: number): Transaction { return { producerId, number, outcome: 'open', isOver: false, unanswered: 0 } }
+  #transaction (producerId: number, number: number): Transaction {
+    return { producerId, number, outcome: 'open', isOver: false, unanswered: 0 }
+  }
 
   run ({ producer, action, amount }: Step): void {
     const { kit } = this
     const transaction = this.#producers[producer]!
     switch (action) {
-      case 'commit': if (transaction.outcome === 'open') this.#commit(transaction, amount % partitions); break
-      case 'answer': this.#answer(); break
-      case 'end': this.#end(transaction, amount); break
-      case 'mark': this.#mark(transaction); break
-      case 'mark-again': if (this.#markers.length > 0) this.#mark(this.#markers[amount % this.#markers.length]!); break
-      case 'plain': this.#plain(amount % partitions); break
-      case 'fetch': this.#fetch(amount % partitions); break
-      case 'wait': kit.advance(amount * 20); break
-      case 'stop': kit.commits = false; break
-      case 'go-on': kit.commits = true; kit.commitAll(); break
-      case 'take-over': kit.takeOver(amount % 4); break
+      case 'commit':
+        if (transaction.outcome === 'open') this.#commit(transaction, amount % partitions)
+        break
+      case 'answer':
+        this.#answer()
+        break
+      case 'end':
+        this.#end(transaction, amount)
+        break
+      case 'mark':
+        this.#mark(transaction)
+        break
+      case 'mark-again':
+        if (this.#markers.length > 0) this.#mark(this.#markers[amount % this.#markers.length]!)
+        break
+      case 'plain':
+        this.#plain(amount % partitions)
+        break
+      case 'fetch':
+        this.#fetch(amount % partitions)
+        break
+      case 'wait':
+        kit.advance(amount * 20)
+        break
+      case 'stop':
+        kit.commits = false
+        break
+      case 'go-on':
+        kit.commits = true
+        kit.commitAll()
+        break
+      case 'take-over':
+        kit.takeOver(amount % 4)
+        break
       default:
     }
     this.#look()
@@ -73,14 +126,28 @@ class World {
   }
 
   #fields ({ partition, offset }: Sent) {
-    return { groupId: 'g', generation: -1, memberId: '', instanceId: null, topics: [{ id: topic, partitions: [{ partition, offset, leaderEpoch: 1, metadata: null }] }] }
+    return {
+      groupId: 'g',
+      generation: -1,
+      memberId: '',
+      instanceId: null,
+      topics: [{ id: topic, partitions: [{ partition, offset, leaderEpoch: 1, metadata: null }] }]
+    }
   }
 
   #commit (transaction: Transaction, partition: number): void {
     const { producerId } = transaction
     const sent = this.#note(partition, transaction)
     transaction.unanswered++
-    const correlation = this.kit.send({ kind: 'transaction-offset-commit', ...this.#fields(sent), transactionalId: String(producerId), producerId, epoch: 0, connection: 1, adds: true })
+    const correlation = this.kit.send({
+      kind: 'transaction-offset-commit',
+      ...this.#fields(sent),
+      transactionalId: String(producerId),
+      producerId,
+      epoch: 0,
+      connection: 1,
+      adds: true
+    })
     this.#asked.set(correlation, answer => {
       transaction.unanswered--
       sent.isTaken = answer.kind === 'offsets-committed' && answer.errorCodes[0] === ErrorCode.NONE
@@ -99,7 +166,8 @@ class World {
   #end (transaction: Transaction, amount: number): void {
     // Without a participant there is nothing to end.
     if (transaction.outcome !== 'open' || this.#sent.every(sent => sent.transaction !== transaction)) return
-    const isWhole = transaction.unanswered === 0 && this.#sent.every(sent => sent.transaction !== transaction || sent.isTaken)
+    const isWhole = transaction.unanswered === 0 &&
+      this.#sent.every(sent => sent.transaction !== transaction || sent.isTaken)
     transaction.outcome = isWhole && amount % 4 > 0 ? 'commit' : 'abort'
     this.#markers.push(transaction)
   }
@@ -107,7 +175,10 @@ class World {
   #mark (transaction: Transaction): void {
     const { producerId, number, outcome } = transaction
     if (outcome === 'open') return
-    const correlation = this.kit.send({ kind: 'write-markers', markers: [{ producerId, epoch: 0, number, isCommit: outcome === 'commit', coordinatorTerm: 1 }] })
+    const correlation = this.kit.send({
+      kind: 'write-markers',
+      markers: [{ producerId, epoch: 0, number, isCommit: outcome === 'commit', coordinatorTerm: 1 }]
+    })
     this.#asked.set(correlation, answer => {
       if (answer.kind !== 'markers-written' || transaction.isOver) return
       transaction.isOver = true
@@ -117,12 +188,18 @@ class World {
 
   #plain (partition: number): void {
     const sent = this.#note(partition, undefined)
-    this.#asked.set(this.kit.send({ kind: 'offset-commit', ...this.#fields(sent) }), answer => { sent.isTaken = answer.kind === 'offsets-committed' })
+    this.#asked.set(this.kit.send({ kind: 'offset-commit', ...this.#fields(sent) }), answer => {
+      sent.isTaken = answer.kind === 'offsets-committed'
+    })
   }
 
   #fetch (partition: number): void {
     const before = this.#sent.filter(sent => sent.isTaken && sent.partition === partition)
-    const correlation = this.kit.send({ kind: 'offset-fetch', requiresStable: true, groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [partition] }], isPartial: false }] })
+    const correlation = this.kit.send({
+      kind: 'offset-fetch',
+      requiresStable: true,
+      groups: [{ groupId: 'g', topics: [{ id: topic, partitions: [partition] }], isPartial: false }]
+    })
     this.#asked.set(correlation, answer => {
       if (answer.kind !== 'offsets-fetched') return
       const { offset, errorCode } = answer.groups[0]!.topics[0]!.partitions[0]!
@@ -146,15 +223,23 @@ class World {
     const { kit } = this
     this.run({ producer: 0, action: 'go-on', amount: 0 })
     while (kit.questions.size > 0) this.run({ producer: 0, action: 'answer', amount: 0 })
-    for (const producer of [0, 1, 2]) for (const action of ['end', 'mark'] as const) this.run({ producer, action, amount: 1 })
+    for (const producer of [0, 1, 2]) {
+      for (const action of ['end', 'mark'] as const) this.run({ producer, action, amount: 1 })
+    }
     this.#look()
-    for (let correlation = 1; correlation <= kit.asked; correlation++) if (kit.waits(correlation)) throw new Error('a request was never answered')
+    for (let correlation = 1; correlation <= kit.asked; correlation++) {
+      if (kit.waits(correlation)) throw new Error('a request was never answered')
+    }
     if (!kit.log.table.pending.isEmpty) throw new Error('something is pending for ever')
     const model = new OffsetsModel()
     for (const entry of kit.log.entries) model.apply(entry)
     const committed = kit.committed()
-    if (JSON.stringify(committed.map(row => `g ${row}`).toSorted()) !== JSON.stringify(model.committed)) throw new Error(`${committed.join()} and not ${model.committed.join()}`)
-    for (const [partition, offset] of committed.map(row => row.slice(2).split('=').map(Number))) this.#check(offset!, this.#sent.filter(sent => sent.partition === partition))
+    if (JSON.stringify(committed.map(row => `g ${row}`).toSorted()) !== JSON.stringify(model.committed)) {
+      throw new Error(`${committed.join()} and not ${model.committed.join()}`)
+    }
+    for (const [partition, offset] of committed.map(row => row.slice(2).split('=').map(Number))) {
+      this.#check(offset!, this.#sent.filter(sent => sent.partition === partition))
+    }
     for (const { offset, before } of this.#told) this.#check(offset, before)
   }
 
@@ -162,9 +247,16 @@ class World {
   #check (offset: number, others: readonly Sent[]): void {
     const isOf = (sent: Sent | undefined, outcome: string): boolean => sent?.transaction?.outcome === outcome
     if (isOf(this.#sent[offset - 1], 'abort')) throw new Error(`${offset} of an aborted transaction counts`)
-    const places = new Map(this.kit.log.entries.flatMap((entry, index) =>
-      entry.kind === 'offsets' || entry.kind === 'offsets-pending' ? entry.topics.flatMap(([, rows]) => rows.map(row => [row[1], index] as const)) : []))
-    const newer = others.find(sent => sent.isTaken && !isOf(sent, 'abort') && places.get(sent.offset)! > (places.get(offset) ?? -1))
+    const places = new Map(
+      this.kit.log.entries.flatMap((entry, index) =>
+        entry.kind === 'offsets' || entry.kind === 'offsets-pending'
+          ? entry.topics.flatMap(([, rows]) => rows.map(row => [row[1], index] as const))
+          : []
+      )
+    )
+    const newer = others.find(sent =>
+      sent.isTaken && !isOf(sent, 'abort') && places.get(sent.offset)! > (places.get(offset) ?? -1)
+    )
     if (newer !== undefined) throw new Error(`${offset} counts, and not ${newer.offset}`)
   }
 }

@@ -14,13 +14,48 @@ const job = { tube: 'Grüße €', priority: 2 ** 32 - 1, ttrMs: 2 ** 32 - 1 }
 
 const messages: readonly Hot[] = [
   { kind: 'put-jobs', ...asked, jobs: [] },
-  { kind: 'put-jobs', ...asked, jobs: sizes.map(size => ({ ...job, delayMs: (2 ** 32 - 1) * 1000, ownId: size === 0 ? '' : 'Größe', body: new Uint8Array(size).fill(7) })) },
+  {
+    kind: 'put-jobs',
+    ...asked,
+    jobs: sizes.map(size => ({
+      ...job,
+      delayMs: (2 ** 32 - 1) * 1000,
+      ownId: size === 0 ? '' : 'Größe',
+      body: new Uint8Array(size).fill(7)
+    }))
+  },
   { kind: 'jobs-put', ...answered, ids: [], known: [] },
   { kind: 'jobs-put', ...answered, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
-  { kind: 'claim-jobs', ...asked, tubes: ['default', 'x'.repeat(200)], limit: 1000, token: Number.MAX_SAFE_INTEGER, waitMs: 2 ** 40 },
+  {
+    kind: 'claim-jobs',
+    ...asked,
+    tubes: ['default', 'x'.repeat(200)],
+    limit: 1000,
+    token: Number.MAX_SAFE_INTEGER,
+    waitMs: 2 ** 40
+  },
   { kind: 'jobs-claimed', ...answered, jobs: [] },
-  { kind: 'jobs-claimed', ...answered, jobs: sizes.map(size => ({ ...job, id: Number.MAX_SAFE_INTEGER, attempts: 3, crashes: 2, body: new Uint8Array(size).fill(9) })) },
-  ...(['deleted', 'ready', 'buried'] as const).map(to => ({ kind: 'finish-job' as const, ...asked, id: Number.MAX_SAFE_INTEGER, token: 0, delayMs: 2 ** 42, priority: -1, to, postpone: to === 'ready' })),
+  {
+    kind: 'jobs-claimed',
+    ...answered,
+    jobs: sizes.map(size => ({
+      ...job,
+      id: Number.MAX_SAFE_INTEGER,
+      attempts: 3,
+      crashes: 2,
+      body: new Uint8Array(size).fill(9)
+    }))
+  },
+  ...(['deleted', 'ready', 'buried'] as const).map(to => ({
+    kind: 'finish-job' as const,
+    ...asked,
+    id: Number.MAX_SAFE_INTEGER,
+    token: 0,
+    delayMs: 2 ** 42,
+    priority: -1,
+    to,
+    postpone: to === 'ready'
+  })),
   { kind: 'job-done', ...answered, isDone: true, isRepeated: false },
   { kind: 'job-done', ...answered, isDone: true, isRepeated: true },
   { kind: 'job-done', ...answered, isDone: false, isRepeated: false }

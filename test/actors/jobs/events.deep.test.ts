@@ -62,7 +62,9 @@ t.test('a claim for a job that it has is answered though the lead is lost', asyn
   const other = cluster.followers[0]!
   // The body is being read as the lead ends.
   const later = leader.disk.later.bind(leader.disk)
-  leader.disk.later = (operation, path, complete) => { if (operation !== 'open' || !path.endsWith('.log')) later(operation, path, complete) }
+  leader.disk.later = (operation, path, complete) => {
+    if (operation !== 'open' || !path.endsWith('.log')) later(operation, path, complete)
+  }
   const correlation = cluster.ask(leader, request)
   leader.tell({ kind: 'transfer-leader', to: other.member })
   await cluster.until(() => other.replica.role === 'leader' && leader.replica.role !== 'leader', 'the other leads')
@@ -77,7 +79,8 @@ t.test('a claim ends while the lead is handed over', async t => {
   const request = jobs.claimRequest({ waitMs: 200 })
   const correlation = cluster.ask(leader, request)
   await cluster.run(10)
-  cluster.links.lose = message => message.to === leader.member && (message.kind === 'append-entries' || message.kind === 'heartbeat')
+  cluster.links.lose = message =>
+    message.to === leader.member && (message.kind === 'append-entries' || message.kind === 'heartbeat')
   leader.tell({ kind: 'transfer-leader', to: cluster.followers[0]!.member })
   await cluster.until(() => leader.replica.role !== 'leader', 'it leads no more')
   await cluster.run(300)
@@ -94,7 +97,14 @@ t.test('something waits to be confirmed while the lead is handed over', async t 
   const { leader, cluster } = jobs
   const to = cluster.followers[0]!.member
   cluster.links.lose = message => message.to === leader.member && message.kind !== 'vote' && message.kind !== 'pre-vote'
-  const correlation = cluster.ask(leader, { kind: 'find-job', id: 99, tube: '', state: 'ready', limit: 1, withBody: false })
+  const correlation = cluster.ask(leader, {
+    kind: 'find-job',
+    id: 99,
+    tube: '',
+    state: 'ready',
+    limit: 1,
+    withBody: false
+  })
   leader.tell({ kind: 'transfer-leader', to })
   await cluster.until(() => leader.replica.role !== 'leader', 'it leads no more')
   leader.tell({ kind: 'end-claim', token: 12345 })
@@ -113,10 +123,25 @@ t.test('who is deposed, and does not know who leads now, reads that a job has en
   await cluster.even()
   const reads = holdReads(leader)
   // So many entries are not kept in memory until their commit.
-  cluster.ask(leader, { kind: 'put-jobs', jobs: Array(15_000).fill({ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('y') }) })
+  cluster.ask(leader, {
+    kind: 'put-jobs',
+    jobs: Array(15_000).fill({
+      tube: 'default',
+      priority: 0,
+      delayMs: 0,
+      ttrMs: 60_000,
+      ownId: '',
+      body: Buffer.from('y')
+    })
+  })
   await cluster.scheduler.settle()
-  const deletes = [1, 2].map(() => cluster.ask(leader, { kind: 'finish-job', id, token: 0, to: 'deleted', delayMs: 0, priority: -1 }))
-  await cluster.until(() => reads.length > 0 && leader.replica.highWatermark === leader.log.logEndOffset, 'it reads what is committed')
+  const deletes = [1, 2].map(() =>
+    cluster.ask(leader, { kind: 'finish-job', id, token: 0, to: 'deleted', delayMs: 0, priority: -1 })
+  )
+  await cluster.until(
+    () => reads.length > 0 && leader.replica.highWatermark === leader.log.logEndOffset,
+    'it reads what is committed'
+  )
   cluster.links.lose = message => message.to === leader.member && message.kind !== 'vote' && message.kind !== 'pre-vote'
   leader.tell({ kind: 'transfer-leader', to: cluster.followers[0]!.member })
   await cluster.until(() => leader.replica.role !== 'leader', 'it leads no more')
@@ -125,7 +150,9 @@ t.test('who is deposed, and does not know who leads now, reads that a job has en
   for (const read of reads) read()
   await cluster.run(20)
   cluster.links.lose = () => false
-  for (const correlation of deletes) t.match(await answered(jobs, leader, correlation), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  for (const correlation of deletes) {
+    t.match(await answered(jobs, leader, correlation), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  }
   await jobs.done()
 })
 
@@ -166,7 +193,9 @@ t.test('a follower whose disk is full says that it does not lead', async t => {
   other!.disk.capacity = other!.disk.usedBytes + 100_000
   await jobs.put('y')
   await cluster.run(3000)
-  t.match(await answered(jobs, other!, cluster.ask(other!, jobs.claimRequest())), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  t.match(await answered(jobs, other!, cluster.ask(other!, jobs.claimRequest())), {
+    errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER
+  })
   await jobs.done()
 })
 
@@ -254,8 +283,14 @@ t.test('jobs are there after the log was cut to before the first one, and a star
   const { leader, cluster } = jobs
   await cluster.even()
   cluster.links.apart.add(leader.member)
-  cluster.ask(leader, { kind: 'put-jobs', jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('lost') }] })
-  await cluster.until(() => cluster.live.some(node => node !== leader && node.replica.role === 'leader'), 'another one leads')
+  cluster.ask(leader, {
+    kind: 'put-jobs',
+    jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('lost') }]
+  })
+  await cluster.until(
+    () => cluster.live.some(node => node !== leader && node.replica.role === 'leader'),
+    'another one leads'
+  )
   const other = cluster.leader!
   const third = cluster.live.find(node => node !== leader && node !== other)!
   cluster.links.apart.clear()
@@ -296,7 +331,10 @@ t.test('a tube that is forgotten and comes back has its old claims', async t => 
   leader.tell({ kind: 'use-tubes', from: 77, tubes: [] })
   await cluster.run(100)
   t.equal(leader.replica.role, 'leader')
-  const correlation = cluster.ask(leader, { kind: 'put-jobs', jobs: [{ tube: 'two', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('z') }] })
+  const correlation = cluster.ask(leader, {
+    kind: 'put-jobs',
+    jobs: [{ tube: 'two', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('z') }]
+  })
   t.match(await answered(jobs, leader, correlation), { errorCode: 0 })
   t.match((await answered(jobs, leader, reserve, 500)).jobs, [{ tube: 'two' }])
   leader.disk.fault = () => undefined
@@ -304,7 +342,9 @@ t.test('a tube that is forgotten and comes back has its old claims', async t => 
 })
 
 /** Jobs in a file that is nearly dead, whose rows are being carried; their bodies are not read yet. */
-async function carrying (prepare: (jobs: Jobs) => Promise<void>): Promise<{ readonly jobs: Jobs, readonly end: (code?: string) => void }> {
+async function carrying (
+  prepare: (jobs: Jobs) => Promise<void>
+): Promise<{ readonly jobs: Jobs, readonly end: (code?: string) => void }> {
   const jobs = await setUp({ config: { segmentBytesMax: 10_000, retentionBytes: 0 } })
   const { cluster, leader } = jobs
   await prepare(jobs)
@@ -314,8 +354,13 @@ async function carrying (prepare: (jobs: Jobs) => Promise<void>): Promise<{ read
   let holds = true
   const first = segmentPath(directory, leader.log.segments[0]!.base, 'log')
   leader.disk.later = (operation, path, complete) => {
-    if (operation === 'open' && path === first && holds) reads.push(() => { fault === undefined ? later(operation, path, complete) : complete(Object.assign(new Error(fault), { code: fault })) })
-    else later(operation, path, complete)
+    if (operation === 'open' && path === first && holds) {
+      reads.push(() => {
+        fault === undefined
+          ? later(operation, path, complete)
+          : complete(Object.assign(new Error(fault), { code: fault }))
+      })
+    } else later(operation, path, complete)
   }
   for (let i = 0; i < 40; i++) await jobs.finish(await jobs.put('x'.repeat(4000), { tube: 'filler' }), 0, 'deleted')
   await cluster.until(() => reads.length > 0, 'it carries', 100_000)
@@ -340,7 +385,9 @@ t.test('a pause that ends while it is carried in vain is over', async t => {
 })
 
 t.test('a job that is being carried keeps its turn', async t => {
-  const { jobs, end } = await carrying(async jobs => { await jobs.put('first') })
+  const { jobs, end } = await carrying(async jobs => {
+    await jobs.put('first')
+  })
   await jobs.put('second')
   const claimed = jobs.send(jobs.claimRequest({ waitMs: 60_000 }))
   await jobs.cluster.run(100)
@@ -368,7 +415,9 @@ t.test('what is carried is waited for', async t => {
 })
 
 t.test('a job that is carried in vain while the lead is to be handed over, in vain too, is given out', async t => {
-  const { jobs, end } = await carrying(async jobs => { await jobs.put('x') })
+  const { jobs, end } = await carrying(async jobs => {
+    await jobs.put('x')
+  })
   const { cluster, leader } = jobs
   const claim = cluster.ask(leader, jobs.claimRequest())
   await cluster.run(20)
@@ -382,7 +431,8 @@ t.test('a job that is carried in vain while the lead is to be handed over, in va
 
 t.test('a tube tells its pause as long as that lasts', async t => {
   const jobs = await setUp()
-  const pauseMs = async (): Promise<number> => (await jobs.call({ kind: 'list-tubes', tube: 'default', limit: 1 })).tubes[0].pauseMs
+  const pauseMs = async (): Promise<number> =>
+    (await jobs.call({ kind: 'list-tubes', tube: 'default', limit: 1 })).tubes[0].pauseMs
   await jobs.put('x')
   await jobs.call({ kind: 'pause-tube', tube: 'default', pauseMs: 60_000 })
   t.equal(await pauseMs(), 60_000)
@@ -406,7 +456,9 @@ t.test('who begins to lead many jobs says what makes others ask again', async t 
   const jobs = await setUp()
   const { cluster } = jobs
   const job = { tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }
-  for (let i = 0; i < 14; i++) t.equal((await jobs.call({ kind: 'put-jobs', jobs: Array(5000).fill(job) })).errorCode, 0)
+  for (let i = 0; i < 14; i++) {
+    t.equal((await jobs.call({ kind: 'put-jobs', jobs: Array(5000).fill(job) })).errorCode, 0)
+  }
   await cluster.even()
   const [other] = cluster.followers
   jobs.leader.tell({ kind: 'transfer-leader', to: other!.member })
@@ -415,7 +467,9 @@ t.test('who begins to lead many jobs says what makes others ask again', async t 
   // Between two of its steps.
   cluster.scheduler.later = (delayMs, callback) => later(delayMs, () => {
     callback()
-    if (other!.replica.role === 'leader' && asked.length < 1000) asked.push(cluster.ask(other!, { kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }))
+    if (other!.replica.role === 'leader' && asked.length < 1000) {
+      asked.push(cluster.ask(other!, { kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }))
+    }
   })
   await cluster.until(() => other!.replica.role === 'leader' && other!.replica.established, 'it leads')
   await cluster.run(2000)
@@ -428,7 +482,9 @@ t.test('who begins to lead many jobs says what makes others ask again', async t 
 
 t.test('jobs that go round and round leave room to delete them', async t => {
   const { floorBytesMin } = roomLimits
-  t.teardown(() => { roomLimits.floorBytesMin = floorBytesMin })
+  t.teardown(() => {
+    roomLimits.floorBytesMin = floorBytesMin
+  })
   roomLimits.floorBytesMin = 400_000
   const jobs = await setUp({ config: { segmentBytesMax: 50_000 } })
   const { cluster } = jobs
@@ -436,25 +492,57 @@ t.test('jobs that go round and round leave room to delete them', async t => {
   await cluster.even()
   for (const { disk } of cluster.live) disk.capacity = disk.usedBytes + 300_000
   await cluster.run(3000)
-  const put = await jobs.call({ kind: 'put-jobs', jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }] })
+  const put = await jobs.call({
+    kind: 'put-jobs',
+    jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }]
+  })
   t.equal(put.errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
   let refusal = 0
   for (let rounds = 0; rounds < 5000 && refusal === 0; rounds++) {
     const request = jobs.claimRequest()
     const claimed = await answered(jobs, jobs.leader, cluster.ask(jobs.leader, request))
     refusal = claimed.errorCode
-    if (refusal === 0) refusal = (await answered(jobs, jobs.leader, cluster.ask(jobs.leader, { kind: 'finish-job', id: 1, token: request.token, to: 'ready', delayMs: 0, priority: -1 }))).errorCode
+    if (refusal === 0) {
+      refusal = (await answered(
+        jobs,
+        jobs.leader,
+        cluster.ask(jobs.leader, {
+          kind: 'finish-job',
+          id: 1,
+          token: request.token,
+          to: 'ready',
+          delayMs: 0,
+          priority: -1
+        })
+      )).errorCode
+    }
   }
   t.equal(refusal, ErrorCode.KAFKA_STORAGE_ERROR, 'it ends before a disk is full')
   await cluster.run(3000)
-  const correlation = cluster.ask(jobs.leader, { kind: 'finish-job', id: 1, token: 0, to: 'deleted', delayMs: 0, priority: -1 })
+  const correlation = cluster.ask(jobs.leader, {
+    kind: 'finish-job',
+    id: 1,
+    token: 0,
+    to: 'deleted',
+    delayMs: 0,
+    priority: -1
+  })
   t.match(await answered(jobs, jobs.leader, correlation), { errorCode: 0, isDone: true })
 })
 
 t.test('jobs that become due together are made ready in several turns', async t => {
   const rows = new Rows(true)
   const count = 200_000
-  const columns = { due: 1000, state: RowState.job, priority: 0, attempts: 0, token: 0, ownId: '', ttrMs: 60_000, tube: 'default' }
+  const columns = {
+    due: 1000,
+    state: RowState.job,
+    priority: 0,
+    attempts: 0,
+    token: 0,
+    ownId: '',
+    ttrMs: 60_000,
+    tube: 'default'
+  }
   for (let id = 1; id <= count; id++) rows.set(id, columns, { segment: 0, position: id, bytes: 20 })
   const tubes = new Tubes(rows)
   for (let row = 0; row < count; row++) tubes.put(row, 0)
@@ -469,7 +557,10 @@ t.test('no number is given twice, though a full disk lost the files that said so
   for (let i = 0; i < 40; i++) ids.push(await jobs.put('x'.repeat(1000)))
   for (const id of ids) t.equal(await jobs.finish(id, 0, 'deleted'), true)
   leader.disk.capacity = leader.disk.usedBytes
-  cluster.ask(leader, { kind: 'put-jobs', jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.alloc(100_000) }] })
+  cluster.ask(leader, {
+    kind: 'put-jobs',
+    jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.alloc(100_000) }]
+  })
   for (let ms = 0; ms < 100_000 && leader.log.firstOffset < leader.log.logEndOffset; ms += 50) await cluster.run(50)
   await cluster.run(50)
   leader.crash(false)
@@ -490,7 +581,10 @@ t.test('a claim gets the job that came while the lead was to be handed over in v
   const claim = cluster.ask(leader, request)
   await cluster.run(10)
   cluster.links.lose = ({ kind }) => kind === 'timeout-now'
-  const put = cluster.ask(leader, { kind: 'put-jobs', jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('y') }] })
+  const put = cluster.ask(leader, {
+    kind: 'put-jobs',
+    jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('y') }]
+  })
   // The job is written, and not committed yet.
   await cluster.scheduler.settle()
   leader.tell({ kind: 'transfer-leader', to: cluster.followers[0]!.member })
@@ -516,9 +610,13 @@ t.test('a delayed job is due while the disk is full, and comes when there is roo
   const jobs = await setUp({ initial: [1] })
   const { cluster, leader } = jobs
   await jobs.put('x', { delayMs: 2000 })
-  const claim = async (): Promise<any> => await answered(jobs, leader, cluster.ask(leader, jobs.claimRequest({ waitMs: 1000 })))
+  const claim = async (): Promise<any> =>
+    await answered(jobs, leader, cluster.ask(leader, jobs.claimRequest({ waitMs: 1000 })))
   leader.disk.capacity = leader.disk.usedBytes
-  cluster.ask(leader, { kind: 'put-jobs', jobs: [{ tube: 'other', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.alloc(100_000) }] })
+  cluster.ask(leader, {
+    kind: 'put-jobs',
+    jobs: [{ tube: 'other', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.alloc(100_000) }]
+  })
   await cluster.run(5000)
   t.equal(leader.log.refusal, 'full')
   t.not((await claim()).errorCode, 0)
@@ -531,7 +629,18 @@ t.test('a delayed job is due while the disk is full, and comes when there is roo
 
 t.test('jobs that are too large for the way to other brokers are refused', async t => {
   const jobs = await setUp()
-  const ask = async (count: number): Promise<any> => await jobs.call({ kind: 'put-jobs', jobs: Array(count).fill({ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.alloc(1 << 20) }) })
+  const ask = async (count: number): Promise<any> =>
+    await jobs.call({
+      kind: 'put-jobs',
+      jobs: Array(count).fill({
+        tube: 'default',
+        priority: 0,
+        delayMs: 0,
+        ttrMs: 60_000,
+        ownId: '',
+        body: Buffer.alloc(1 << 20)
+      })
+    })
   t.match(await ask(25), { errorCode: ErrorCode.MESSAGE_TOO_LARGE })
   t.match(await ask(1), { errorCode: 0, ids: [1] })
   await jobs.done()
@@ -541,10 +650,21 @@ t.test('requests that come together do not put more jobs than there may be', asy
   const jobs = await setUp()
   const { cluster, leader } = jobs
   // The limit of the kit is 100,000.
-  const many = Array.from({ length: 60_000 }, () => ({ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }))
+  const many = Array.from({ length: 60_000 }, () => ({
+    tube: 'default',
+    priority: 0,
+    delayMs: 0,
+    ttrMs: 60_000,
+    ownId: '',
+    body: Buffer.from('x')
+  }))
   const puts = [1, 2].map(() => cluster.ask(leader, { kind: 'put-jobs', jobs: many }))
   t.match(await answered(jobs, leader, puts[0]!), { errorCode: 0 })
   t.match(await answered(jobs, leader, puts[1]!), { errorCode: ErrorCode.POLICY_VIOLATION })
-  t.match(await jobs.call({ kind: 'put-jobs', jobs: many.slice(0, 40_000) }), { errorCode: 0 }, 'what was refused takes no room')
+  t.match(
+    await jobs.call({ kind: 'put-jobs', jobs: many.slice(0, 40_000) }),
+    { errorCode: 0 },
+    'what was refused takes no room'
+  )
   await jobs.done()
 })

@@ -7,7 +7,9 @@ import { type Jobs, setUp } from './kit.ts'
 function holdDisk ({ leader: { disk } }: Jobs): () => void {
   const held: Array<() => void> = []
   const later = disk.later.bind(disk)
-  disk.later = (...call) => { held.push(() => later(...call)) }
+  disk.later = (...call) => {
+    held.push(() => later(...call))
+  }
   return () => {
     disk.later = later
     for (const call of held) call()
@@ -50,7 +52,10 @@ t.test('a leader with a slow disk responds to a put and a kick before it hands o
   await jobs.cluster.run(200)
   release()
   await handedOver()
-  t.match(responses.map(response => response()), [{ errorCode: ErrorCode.NONE }, { errorCode: ErrorCode.NONE, count: 1 }])
+  t.match(responses.map(response => response()), [
+    { errorCode: ErrorCode.NONE },
+    { errorCode: ErrorCode.NONE, count: 1 }
+  ])
   await jobs.done()
 })
 

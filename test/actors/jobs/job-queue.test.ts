@@ -36,7 +36,10 @@ t.test('who waits gets the next job; others of the tube go on waiting', async t 
   })
   await jobs.put('x')
   const [first, second] = waiting as [typeof waiting[0], typeof waiting[0]]
-  await jobs.cluster.until(() => jobs.cluster.answer(jobs.leader, first.correlation) !== undefined, 'the first one has it')
+  await jobs.cluster.until(
+    () => jobs.cluster.answer(jobs.leader, first.correlation) !== undefined,
+    'the first one has it'
+  )
   t.match(textsOf(jobs.cluster.answer(jobs.leader, first.correlation), first.token), [{ text: 'x' }])
   t.equal(jobs.cluster.answer(jobs.leader, second.correlation), undefined)
   jobs.leader.tell({ kind: 'end-claim', token: second.token })
@@ -107,7 +110,14 @@ t.test('another leader knows all jobs, who has them, and the next number', async
 t.test('the jobs that leave a state of a tube first are shown in their order', async t => {
   const jobs = await setUp()
   const idsIn = async (state: string, limit = 1000): Promise<number[]> => {
-    const { errorCode, jobs: found } = await jobs.call({ kind: 'find-job', id: 0, tube: 'default', state, limit, withBody: true })
+    const { errorCode, jobs: found } = await jobs.call({
+      kind: 'find-job',
+      id: 0,
+      tube: 'default',
+      state,
+      limit,
+      withBody: true
+    })
     t.equal(errorCode, 0)
     for (const job of found) t.equal(job.state, state)
     return found.map(({ id }: { id: number }) => id)
@@ -132,7 +142,8 @@ t.test('the jobs that leave a state of a tube first are shown in their order', a
 
 t.test('a tube says how long its oldest ready job has been so', async t => {
   const jobs = await setUp()
-  const oldestMs = async (): Promise<number> => (await jobs.call({ kind: 'list-tubes', tube: 'default', limit: 1 })).tubes[0].oldestReadyMs
+  const oldestMs = async (): Promise<number> =>
+    (await jobs.call({ kind: 'list-tubes', tube: 'default', limit: 1 })).tubes[0].oldestReadyMs
   await jobs.put('a', { priority: 5 })
   await jobs.cluster.run(60_000)
   await jobs.put('b')

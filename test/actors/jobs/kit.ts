@@ -25,7 +25,9 @@ export class Jobs {
     return id
   }
 
-  claimRequest ({ tubes = ['default'], limit = 1, waitMs = 0, token = ++this.#token } = {}): { readonly token: number } {
+  claimRequest (
+    { tubes = ['default'], limit = 1, waitMs = 0, token = ++this.#token } = {}
+  ): { readonly token: number } {
     return { kind: 'claim-jobs', tubes, limit, waitMs, token } as { readonly token: number }
   }
 
@@ -36,7 +38,15 @@ export class Jobs {
   }
 
   async finish (id: number, token: number, to: string, more: object = {}): Promise<boolean> {
-    const { errorCode, isDone } = await this.call({ kind: 'finish-job', id, token, to, delayMs: 0, priority: -1, ...more })
+    const { errorCode, isDone } = await this.call({
+      kind: 'finish-job',
+      id,
+      token,
+      to,
+      delayMs: 0,
+      priority: -1,
+      ...more
+    })
     if (errorCode !== 0) throw new Error(`error ${errorCode}`)
     return isDone
   }

@@ -9,7 +9,11 @@ t.test('the second one is the first one, as long as that is there', async t => {
   const jobs = await setUp()
   t.match(await jobs.call(jobs.putRequest('a', own)), { errorCode: 0, ids: [1], known: [] })
   t.match(await jobs.call(jobs.putRequest('b', own)), { errorCode: 0, ids: [1], known: [0] })
-  t.match(await jobs.call(jobs.putRequest('c', { ...own, tube: 'other' })), { ids: [2], known: [] }, 'another tube has its own')
+  t.match(
+    await jobs.call(jobs.putRequest('c', { ...own, tube: 'other' })),
+    { ids: [2], known: [] },
+    'another tube has its own'
+  )
   const [job] = await jobs.claim({ limit: 10 })
   t.match(job, { id: 1, text: 'a' })
   t.match(await jobs.call(jobs.putRequest('d', own)), { ids: [1], known: [0] }, 'reserved')
@@ -55,7 +59,10 @@ t.test('two that come together, and two in one request', async t => {
 t.test('many that are asked again while they are under way', async t => {
   const jobs = await setUp()
   const many = Array.from({ length: 10_000 }, (_, i) => (jobs.putRequest('x', { ownId: `order ${i}` }) as any).jobs[0])
-  const [first, second] = [1, 2].map(() => jobs.cluster.ask(jobs.leader, { kind: 'put-jobs', jobs: many })) as [number, number]
+  const [first, second] = [1, 2].map(() => jobs.cluster.ask(jobs.leader, { kind: 'put-jobs', jobs: many })) as [
+    number,
+    number
+  ]
   t.equal((await answered(jobs, jobs.leader, first)).known.length, 0)
   t.equal((await answered(jobs, jobs.leader, second)).known.length, many.length)
   await jobs.done()
@@ -65,7 +72,14 @@ t.test('one that comes while the first is being deleted is new', async t => {
   const jobs = await setUp()
   await jobs.put('a', own)
   const [job] = await jobs.claim()
-  const deleted = jobs.cluster.ask(jobs.leader, { kind: 'finish-job', id: 1, token: job.token, to: 'deleted', delayMs: 0, priority: -1 })
+  const deleted = jobs.cluster.ask(jobs.leader, {
+    kind: 'finish-job',
+    id: 1,
+    token: job.token,
+    to: 'deleted',
+    delayMs: 0,
+    priority: -1
+  })
   const put = jobs.cluster.ask(jobs.leader, jobs.putRequest('b', own))
   t.match(await answered(jobs, jobs.leader, deleted), { isDone: true })
   t.match(await answered(jobs, jobs.leader, put), { ids: [2], known: [] })
@@ -111,11 +125,15 @@ t.test('a job that was buried is tried as often as a new one when it is kicked',
     await jobs.finish(1, job.token, to)
   }
   t.equal(await jobs.finish(1, 0, 'ready'), true)
-  t.match(await jobs.call({ kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }), { jobs: [{ attempts: 0, reserves: 3, kicks: 1 }] })
+  t.match(await jobs.call({ kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }), {
+    jobs: [{ attempts: 0, reserves: 3, kicks: 1 }]
+  })
   const [job] = await jobs.claim()
   t.equal(job.attempts, 1)
   await jobs.finish(1, job.token, 'buried')
   t.match(await jobs.call({ kind: 'kick-jobs', tube: 'default', limit: 5 }), { count: 1 })
-  t.match(await jobs.call({ kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }), { jobs: [{ attempts: 0, reserves: 4, kicks: 2 }] })
+  t.match(await jobs.call({ kind: 'find-job', id: 1, tube: '', state: 'ready', limit: 1, withBody: false }), {
+    jobs: [{ attempts: 0, reserves: 4, kicks: 2 }]
+  })
   await jobs.done()
 })

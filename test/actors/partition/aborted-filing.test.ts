@@ -15,21 +15,36 @@ class Kit extends PartitionCluster {
   #number = 0
 
   write (producerId: number): void {
-    this.store(this.leader!, buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence: 0, records: [{ value: 'x'.repeat(50) }], timestamp: 1000 }))
+    this.store(
+      this.leader!,
+      buildBatch({
+        attributes: 0x10,
+        producerId,
+        producerEpoch: 0,
+        baseSequence: 0,
+        records: [{ value: 'x'.repeat(50) }],
+        timestamp: 1000
+      })
+    )
   }
 
   end (producerId: number, isCommit: boolean): void {
-    this.store(this.leader!, markerBatch({ producerId, epoch: 0, number: ++this.#number, isCommit, coordinatorTerm: 1 }, 9000))
+    this.store(
+      this.leader!,
+      markerBatch({ producerId, epoch: 0, number: ++this.#number, isCommit, coordinatorTerm: 1 }, 9000)
+    )
   }
 
   /** What readers of committed messages get from the beginning on: the offsets of batches. */
   async readAll (node: Replying): Promise<number[]> {
     const seen: number[] = []
     const reader = new SegmentReader({ disk: node.disk, clock: this.scheduler.clock })
-    for (let offset = 0; ;) {
+    for (let offset = 0;;) {
       const { plan } = this.fetch(node, offset, { committedOnly: true, replicaOk: true }) as { plan: ReadPlan | null }
       if (plan === null) return seen
-      const batches = splitBatches(await this.within(readPlan(reader, directory, { ...plan, memory: undefined }, 1 << 20)))
+      const batches = splitBatches(
+        await this.within(readPlan(reader, directory, { ...plan, memory: undefined }, 1 << 20))
+      )
       seen.push(...batches.filter(({ bytes }) => hiddenTypeOf(bytes, 0) !== ControlType.filler).map(({ base }) => base))
       offset = batches.at(-1)!.next
     }
@@ -64,7 +79,9 @@ t.test('they go into files as segments close; an open transaction keeps those be
 t.test('a segment ends early where many small transactions are aborted, also if nothing is written any more', async t => {
   const { rangesMax } = filingPace
   filingPace.rangesMax = 5
-  t.teardown(() => { filingPace.rangesMax = rangesMax })
+  t.teardown(() => {
+    filingPace.rangesMax = rangesMax
+  })
   const cluster = new Kit({ initial: [1] })
   await cluster.elected()
   for (let i = 0; i < 6; i++) cluster.end(7, false)

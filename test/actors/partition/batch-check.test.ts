@@ -25,28 +25,56 @@ function batch (input: BatchInput, codec: number, maxTimestamp?: number): Uint8A
 /** What a batch's header says once it was taken, or why it was not. */
 function taken (check: BatchCheck, bytes: Uint8Array, more: Partial<typeof limits> = {}): number | string {
   const code = check.look(bytes, { ...limits, ...more }, now)
-  if (code !== NONE) return ErrorCode.INVALID_RECORD === code ? 'INVALID_RECORD' : code === INVALID_TIMESTAMP ? 'INVALID_TIMESTAMP' : `${code}`
+  if (code !== NONE) {
+    return ErrorCode.INVALID_RECORD === code
+      ? 'INVALID_RECORD'
+      : code === INVALID_TIMESTAMP
+      ? 'INVALID_TIMESTAMP'
+      : `${code}`
+  }
   return validateBatch(bytes, 0, bytes.length) === BatchFault.none ? maxTimestampOf(bytes, 0) : 'no longer sound'
 }
 
 t.test('the header gets the time of the youngest record, whatever the client wrote there', async t => {
   for (const codec of [none, gzip, snappy, lz4, zstd]) {
     for (const checkRecords of [true, false]) {
-      const look = (bytes: Uint8Array): number | string => taken(new BatchCheck(wallMs => wallMs), bytes, { checkRecords })
+      const look = (bytes: Uint8Array): number | string =>
+        taken(new BatchCheck(wallMs => wallMs), bytes, { checkRecords })
       // kafkajs: one message of last week, one that brings no time and gets that of now.
-      t.equal(look(batch({ timestamp: now - week, records: [{ value: 'old' }, { value: 'new', timestampDelta: week }] }, codec, now - week)), now)
+      t.equal(
+        look(
+          batch(
+            { timestamp: now - week, records: [{ value: 'old' }, { value: 'new', timestampDelta: week }] },
+            codec,
+            now - week
+          )
+        ),
+        now
+      )
       // librdkafka: records without a time have -1, the header says 0.
       t.equal(look(batch({ timestamp: -1, records: [{ value: 'a' }, { value: 'b' }] }, codec, 0)), now)
-      t.equal(look(batch({ timestamp: now - week, records: [{ value: 'a' }, { value: 'b', timestampDelta: -1 - now + week }] }, codec)), now)
+      t.equal(
+        look(
+          batch(
+            { timestamp: now - week, records: [{ value: 'a' }, { value: 'b', timestampDelta: -1 - now + week }] },
+            codec
+          )
+        ),
+        now
+      )
       t.equal(look(batch({ timestamp: now - week, records: [{ value: 'really old' }] }, codec)), now - week)
-      t.equal(look(batch({ timestamp: now - 5, records: [{ value: 'a' }, { value: 'b', timestampDelta: 3 }] }, codec)), now - 2)
+      t.equal(
+        look(batch({ timestamp: now - 5, records: [{ value: 'a' }, { value: 'b', timestampDelta: 3 }] }, codec)),
+        now - 2
+      )
     }
   }
 })
 
-t.test('records too far from the broker\'s clock are refused, on both sides', async t => {
+t.test("records too far from the broker's clock are refused, on both sides", async t => {
   for (const codec of [none, zstd]) {
-    const of = (timestamp: number): Uint8Array => batch({ timestamp, records: [{ value: 'x' }, { value: 'y', timestampDelta: -1 }] }, codec)
+    const of = (timestamp: number): Uint8Array =>
+      batch({ timestamp, records: [{ value: 'x' }, { value: 'y', timestampDelta: -1 }] }, codec)
     const check = new BatchCheck(wallMs => wallMs)
     t.equal(taken(check, of(now + hour)), now + hour)
     t.equal(taken(check, of(now + hour + 1)), 'INVALID_TIMESTAMP')
@@ -59,15 +87,33 @@ t.test('records too far from the broker\'s clock are refused, on both sides', as
 
 t.test('what no client may write, and what holds no records, is refused', async t => {
   const records = [{ value: 'x' }]
-  const refused = (bytes: Uint8Array, text: string): void => { t.equal(taken(new BatchCheck(wallMs => wallMs), bytes), 'INVALID_RECORD', text) }
-  for (const [attributes, text] of [[5, 'codec 5'], [7, 'codec 7'], [0x08, 'time of arrival'], [0x20, 'control batch']] as const) {
+  const refused = (bytes: Uint8Array, text: string): void => {
+    t.equal(taken(new BatchCheck(wallMs => wallMs), bytes), 'INVALID_RECORD', text)
+  }
+  for (
+    const [attributes, text] of [
+      [5, 'codec 5'],
+      [7, 'codec 7'],
+      [0x08, 'time of arrival'],
+      [0x20, 'control batch']
+    ] as const
+  ) {
     refused(frameBatch({ timestamp: now, records, attributes }, encodeRecords(records)), text)
   }
-  refused(frameBatch({ timestamp: now, records, producerId: 5, producerEpoch: 0 }, encodeRecords(records)), 'a producer without a sequence')
+  refused(
+    frameBatch({ timestamp: now, records, producerId: 5, producerEpoch: 0 }, encodeRecords(records)),
+    'a producer without a sequence'
+  )
   const rubbish = Buffer.from('this is no record, and no compressed data either')
   for (const codec of [none, gzip, snappy, lz4, zstd]) {
     refused(frameBatch({ timestamp: now, records, attributes: codec }, rubbish), `rubbish as codec ${codec}`)
-    refused(frameBatch({ timestamp: now, records: [...records, ...records], attributes: codec }, compress(codec, encodeRecords(records))), `one record too few, codec ${codec}`)
+    refused(
+      frameBatch(
+        { timestamp: now, records: [...records, ...records], attributes: codec },
+        compress(codec, encodeRecords(records))
+      ),
+      `one record too few, codec ${codec}`
+    )
   }
 })
 
@@ -118,5 +164,8 @@ t.test('of usual compressed batches some are opened, and after an unsound one al
 t.test('a batch that unpacks to more than is opened here counts from its arrival', async t => {
   const value = new Uint8Array(17 * 1024 * 1024)
   t.equal(taken(new BatchCheck(wallMs => wallMs), batch({ timestamp: now - week, records: [{ value }] }, zstd)), now)
-  t.equal(taken(new BatchCheck(wallMs => wallMs), batch({ timestamp: now + week, records: [{ value }] }, gzip)), 'INVALID_TIMESTAMP')
+  t.equal(
+    taken(new BatchCheck(wallMs => wallMs), batch({ timestamp: now + week, records: [{ value }] }, gzip)),
+    'INVALID_TIMESTAMP'
+  )
 })

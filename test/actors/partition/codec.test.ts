@@ -13,43 +13,116 @@ function through (message: object): unknown {
   return codecs.decode(code, memoryOf(bytes.buffer as ArrayBuffer, bytes.byteOffset, bytes.byteLength), 0, bytes.length)
 }
 
-const fetch = { kind: 'fetch', replyTo: 7, correlation: 0x7ffffffe, offset: 2 ** 40, bytesMax: 1 << 20, leaderEpoch: 3, beyond: -1, lastFetchedEpoch: -1, replicaOk: false, committedOnly: false }
-const fetched = { kind: 'fetched', correlation: 9, errorCode: 0, highWatermark: 2 ** 41, lastStableOffset: 2 ** 40, logStartOffset: 5, plan: null, diverging: null }
+const fetch = {
+  kind: 'fetch',
+  replyTo: 7,
+  correlation: 0x7ffffffe,
+  offset: 2 ** 40,
+  bytesMax: 1 << 20,
+  leaderEpoch: 3,
+  beyond: -1,
+  lastFetchedEpoch: -1,
+  replicaOk: false,
+  committedOnly: false
+}
+const fetched = {
+  kind: 'fetched',
+  correlation: 9,
+  errorCode: 0,
+  highWatermark: 2 ** 41,
+  lastStableOffset: 2 ** 40,
+  logStartOffset: 5,
+  plan: null,
+  diverging: null
+}
 const place = { segmentBase: 1, fileId: 2, position: 3, bytes: 4, offset: 5, endOffset: 6, indexed: false, version: 8 }
-const plan = { ...place, highWatermark: 7, hot: true, visibleOnly: true, aborted: [], fillerTerm: undefined, memory: undefined }
+const plan = {
+  ...place,
+  highWatermark: 7,
+  hot: true,
+  visibleOnly: true,
+  aborted: [],
+  fillerTerm: undefined,
+  memory: undefined
+}
 
 t.test('a fetch', async t => {
   t.strictSame(through(fetch), fetch)
-  t.strictSame(through({ ...fetch, lastFetchedEpoch: 4, replicaOk: true }), { ...fetch, lastFetchedEpoch: 4, replicaOk: true })
+  t.strictSame(through({ ...fetch, lastFetchedEpoch: 4, replicaOk: true }), {
+    ...fetch,
+    lastFetchedEpoch: 4,
+    replicaOk: true
+  })
   t.strictSame(through({ ...fetch, committedOnly: true }), { ...fetch, committedOnly: true })
   const { lastFetchedEpoch, replicaOk, committedOnly, ...short } = fetch
-  t.strictSame(through(short), { ...short, lastFetchedEpoch, replicaOk, committedOnly }, 'what is left out is the default')
+  t.strictSame(
+    through(short),
+    { ...short, lastFetchedEpoch, replicaOk, committedOnly },
+    'what is left out is the default'
+  )
 })
 
 t.test('its answer', async t => {
   t.strictSame(through(fetched), fetched)
   t.strictSame(through({ ...fetched, plan }), { ...fetched, plan })
-  t.strictSame(through({ ...fetched, plan: { ...plan, fillerTerm: 0 } }), { ...fetched, plan: { ...plan, fillerTerm: 0 } })
-  t.strictSame(through({ ...fetched, plan: { ...plan, hot: false, indexed: true, memory: new Uint8Array(5) } }), { ...fetched, plan: { ...plan, hot: false, indexed: true } }, 'memory does not cross threads')
+  t.strictSame(through({ ...fetched, plan: { ...plan, fillerTerm: 0 } }), {
+    ...fetched,
+    plan: { ...plan, fillerTerm: 0 }
+  })
+  t.strictSame(through({ ...fetched, plan: { ...plan, hot: false, indexed: true, memory: new Uint8Array(5) } }), {
+    ...fetched,
+    plan: { ...plan, hot: false, indexed: true }
+  }, 'memory does not cross threads')
   const aborted = [{ producerId: 2 ** 45, first: 5, marker: 2 ** 40 }, { producerId: 3, first: 6, marker: 7 }]
   t.strictSame(through({ ...fetched, plan: { ...plan, aborted } }), { ...fetched, plan: { ...plan, aborted } })
-  t.strictSame(through({ ...fetched, plan: { ...plan, aborted: null } }), { ...fetched, plan: { ...plan, aborted: null } }, 'a file says it')
-  t.strictSame(through({ ...fetched, diverging: { epoch: 0, endOffset: 2 ** 42 } }), { ...fetched, diverging: { epoch: 0, endOffset: 2 ** 42 } })
+  t.strictSame(through({ ...fetched, plan: { ...plan, aborted: null } }), {
+    ...fetched,
+    plan: { ...plan, aborted: null }
+  }, 'a file says it')
+  t.strictSame(through({ ...fetched, diverging: { epoch: 0, endOffset: 2 ** 42 } }), {
+    ...fetched,
+    diverging: { epoch: 0, endOffset: 2 ** 42 }
+  })
   const { diverging, ...short } = fetched
   t.strictSame(through(short), { ...short, diverging })
 })
 
 t.test('an append, with delays or without, and what was wrong with them', async t => {
-  const append = { kind: 'append', replyTo: 7, correlation: 0x7ffffffe, acks: -1, records: Buffer.from('abc'), delays: true }
+  const append = {
+    kind: 'append',
+    replyTo: 7,
+    correlation: 0x7ffffffe,
+    acks: -1,
+    records: Buffer.from('abc'),
+    delays: true
+  }
   t.match(through(append), append)
   t.match(through({ ...append, delays: undefined }), { ...append, delays: false, prepares: false })
   t.match(through({ ...append, delays: false, prepares: true }), { delays: false, prepares: true })
   for (const transaction of [undefined, { id: 'größer', adds: false }, { id: 'x'.repeat(32_767), adds: true }]) {
-    const { records, ...rest } = through({ ...append, transaction }) as { readonly records: Uint8Array, readonly transaction: unknown }
+    const { records, ...rest } = through({ ...append, transaction }) as {
+      readonly records: Uint8Array
+      readonly transaction: unknown
+    }
     t.same([Buffer.from(records).toString(), rest.transaction], ['abc', transaction])
   }
-  const appended = { kind: 'appended', correlation: 9, errorCode: -1, problem: 0, badRecord: -1, baseOffset: 2 ** 40, duplicateCount: 7, logAppendTimeMs: 2 ** 41, logStartOffset: 2 ** 42 }
+  const appended = {
+    kind: 'appended',
+    correlation: 9,
+    errorCode: -1,
+    problem: 0,
+    badRecord: -1,
+    baseOffset: 2 ** 40,
+    duplicateCount: 7,
+    logAppendTimeMs: 2 ** 41,
+    logStartOffset: 2 ** 42
+  }
   t.strictSame(through(appended), appended)
   t.strictSame(through({ ...appended, problem: undefined, badRecord: undefined }), appended)
-  t.strictSame(through({ ...appended, problem: 6, badRecord: 3, baseOffset: -1 }), { ...appended, problem: 6, badRecord: 3, baseOffset: -1 })
+  t.strictSame(through({ ...appended, problem: 6, badRecord: 3, baseOffset: -1 }), {
+    ...appended,
+    problem: 6,
+    badRecord: 3,
+    baseOffset: -1
+  })
 })

@@ -13,8 +13,16 @@ import { directory } from '../../replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 const written = (producerId: number, baseSequence = 0): Uint8Array =>
-  buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence, records: [{ value: `${producerId}` }], timestamp: 1000 + baseSequence })
-const marker = (producerId: number, isCommit: boolean, number = 1): Uint8Array => markerBatch({ producerId, epoch: 0, number, isCommit, coordinatorTerm: 1 }, 9000)
+  buildBatch({
+    attributes: 0x10,
+    producerId,
+    producerEpoch: 0,
+    baseSequence,
+    records: [{ value: `${producerId}` }],
+    timestamp: 1000 + baseSequence
+  })
+const marker = (producerId: number, isCommit: boolean, number = 1): Uint8Array =>
+  markerBatch({ producerId, epoch: 0, number, isCommit, coordinatorTerm: 1 }, 9000)
 
 class Kit extends PartitionCluster {
   /** Puts batches into the log; all have them. */
@@ -29,12 +37,27 @@ class Kit extends PartitionCluster {
 
   /** Fetches that wait behind what their clients know. */
   wait (node: Replying, offset: number, committedOnly: boolean): () => any {
-    const correlation = this.ask(node, { kind: 'fetch', offset, bytesMax: 1 << 20, leaderEpoch: -1, beyond: offset, replicaOk: true, committedOnly })
+    const correlation = this.ask(node, {
+      kind: 'fetch',
+      offset,
+      bytesMax: 1 << 20,
+      leaderEpoch: -1,
+      beyond: offset,
+      replicaOk: true,
+      committedOnly
+    })
     return () => this.answer(node, correlation)
   }
 
   async read (node: Replying, plan: ReadPlan): Promise<BatchSeen[]> {
-    return splitBatches(await this.within(readPlan(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory, { ...plan, memory: undefined }, 1 << 20)))
+    return splitBatches(
+      await this.within(
+        readPlan(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory, {
+          ...plan,
+          memory: undefined
+        }, 1 << 20)
+      )
+    )
   }
 
   async done (): Promise<void> {
@@ -58,7 +81,11 @@ t.test('an open transaction is where the log ends; its marker wakes who waits th
   t.match(all(), { highWatermark: 5, lastStableOffset: 3, plan: { endOffset: 5 } })
   t.equal(committed(), undefined)
   t.match(cluster.committed(leader, 0), { highWatermark: 5, lastStableOffset: 3, plan: { offset: 0, endOffset: 3 } })
-  t.match(cluster.committed(leader, 4), { errorCode: ErrorCode.NONE, plan: null }, 'who read on before finds nothing there yet')
+  t.match(
+    cluster.committed(leader, 4),
+    { errorCode: ErrorCode.NONE, plan: null },
+    'who read on before finds nothing there yet'
+  )
   await cluster.write(marker(7, true))
   const { plan, ...answer } = committed()
   t.match(answer, { highWatermark: 6, lastStableOffset: 6 })
@@ -78,7 +105,11 @@ t.test('an aborted transaction is worth an answer, which only says how to get pa
   t.same(others, [])
   await cluster.write(written(8), marker(8, true))
   t.same((await cluster.read(leader, cluster.committed(leader, 0).plan)).map(({ base }) => base), [0, 1, 2, 6, 7])
-  t.same((await cluster.read(leader, cluster.committed(leader, 4).plan)).map(({ base }) => base), [6, 7], 'from the middle of it')
+  t.same(
+    (await cluster.read(leader, cluster.committed(leader, 4).plan)).map(({ base }) => base),
+    [6, 7],
+    'from the middle of it'
+  )
   t.equal((await cluster.read(leader, cluster.fetch(leader, 0).plan)).length, 8, 'others get all of it')
   await cluster.done()
 })
@@ -95,7 +126,11 @@ t.test('a follower shows what is committed by what it knows itself', async t => 
   await cluster.write(written(7), written(8), marker(8, false))
   const follower = cluster.followers[0]!
   const committed = cluster.wait(follower, 3, true)
-  t.match(cluster.committed(follower, 0, { replicaOk: true }), { highWatermark: 6, lastStableOffset: 3, plan: { endOffset: 3 } })
+  t.match(cluster.committed(follower, 0, { replicaOk: true }), {
+    highWatermark: 6,
+    lastStableOffset: 3,
+    plan: { endOffset: 3 }
+  })
   t.equal(committed(), undefined)
   await cluster.write(marker(7, true))
   t.same((await cluster.read(follower, committed().plan)).map(({ base }) => base), [3, 6])
@@ -105,9 +140,13 @@ t.test('a follower shows what is committed by what it knows itself', async t => 
 t.test('the latest offset, and the search by time, end where readers of committed messages do', async t => {
   const { cluster, leader } = await setUp()
   await cluster.write(written(7), marker(8, true))
-  const list = (timestamp: number, committedOnly: boolean): any => cluster.answer(leader, cluster.ask(leader, { kind: 'list-offset', timestamp, leaderEpoch: -1, committedOnly }))
+  const list = (timestamp: number, committedOnly: boolean): any =>
+    cluster.answer(leader, cluster.ask(leader, { kind: 'list-offset', timestamp, leaderEpoch: -1, committedOnly }))
   t.match([false, true].map(committedOnly => list(offsetQuery.latest, committedOnly)), [{ offset: 5 }, { offset: 3 }])
-  t.match([false, true].map(committedOnly => list(5, committedOnly)), [{ plan: { endOffset: 5 } }, { plan: { endOffset: 3 } }])
+  t.match([false, true].map(committedOnly => list(5, committedOnly)), [
+    { plan: { endOffset: 5 } },
+    { plan: { endOffset: 3 } }
+  ])
   t.match(list(offsetQuery.earliest, true), { offset: 0 })
   await cluster.done()
 })
@@ -117,7 +156,12 @@ t.test('where the first batches of an open transaction are deleted the log ends 
   await cluster.write(written(7), written(7, 1), written(7, 2))
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: 5 }), { errorCode: 0 })
   await cluster.even()
-  t.match(cluster.committed(leader, 5), { errorCode: ErrorCode.NONE, logStartOffset: 5, lastStableOffset: 5, plan: null })
+  t.match(cluster.committed(leader, 5), {
+    errorCode: ErrorCode.NONE,
+    logStartOffset: 5,
+    lastStableOffset: 5,
+    plan: null
+  })
   t.match(cluster.committed(leader, 3), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
   await cluster.done()
 })

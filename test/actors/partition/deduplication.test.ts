@@ -7,7 +7,15 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
-import { BatchFault, batchHeaderBytes, isControl, lastOffsetDeltaOf, recordCountOf, stamp, validateStoredBatch } from '../../../src/record/record-batch.ts'
+import {
+  BatchFault,
+  batchHeaderBytes,
+  isControl,
+  lastOffsetDeltaOf,
+  recordCountOf,
+  stamp,
+  validateStoredBatch
+} from '../../../src/record/record-batch.ts'
 import { buildBatch, encodeRecords, frameBatch, readRecords, type RecordInput } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
@@ -17,16 +25,31 @@ const hourMs = 3_600_000
 const byId: DedupConfig = { by: 'id', ttlMs: hourMs, messagesMax: 1000 }
 const byContent: DedupConfig = { ...byId, by: 'content' }
 
-const withId = (id: string, value = id): RecordInput => ({ value, headers: [{ key: 'x', value: 'y' }, { key: 'ringmq-id', value: id }] })
-const batchOf = (records: readonly RecordInput[], input = {}): Uint8Array => buildBatch({ records, timestamp: nowMs, ...input })
+const withId = (id: string, value = id): RecordInput => ({
+  value,
+  headers: [{ key: 'x', value: 'y' }, { key: 'ringmq-id', value: id }]
+})
+const batchOf = (records: readonly RecordInput[], input = {}): Uint8Array =>
+  buildBatch({ records, timestamp: nowMs, ...input })
 const valuesOf = (batch: Uint8Array): Array<[offset: number, value: string]> =>
-  Array.from(readRecords(batch.subarray(batchHeaderBytes), recordCountOf(batch, 0)), ({ offsetDelta, value }) => [offsetDelta, String(Buffer.from(value ?? []))])
+  Array.from(
+    readRecords(batch.subarray(batchHeaderBytes), recordCountOf(batch, 0)),
+    ({ offsetDelta, value }) => [offsetDelta, String(Buffer.from(value ?? []))]
+  )
 
 t.test('what is there is left out, and the rest keeps its offsets but for the last', async t => {
   const dedup = new Deduplication(byId)
   t.equal(dedup.take(batchOf(['a', 'b', 'c'].map(id => withId(id))), 10, nowMs), undefined)
-  t.same(dedup.take(batchOf([withId('a', 'other'), withId('b'), withId('c')]), 13, nowMs), { count: 3, batch: undefined, original: { baseOffset: 10, lastOffset: 12 } })
-  const mixed = dedup.take(batchOf([withId('d'), withId('a'), withId('e'), withId('d'), { value: 'without' }, withId('b')]), 13, nowMs)!
+  t.same(dedup.take(batchOf([withId('a', 'other'), withId('b'), withId('c')]), 13, nowMs), {
+    count: 3,
+    batch: undefined,
+    original: { baseOffset: 10, lastOffset: 12 }
+  })
+  const mixed = dedup.take(
+    batchOf([withId('d'), withId('a'), withId('e'), withId('d'), { value: 'without' }, withId('b')]),
+    13,
+    nowMs
+  )!
   t.match(mixed, { count: 3, original: undefined })
   t.equal(validateStoredBatch(mixed.batch!, 0, mixed.batch!.length), BatchFault.none)
   t.same(valuesOf(mixed.batch!), [[0, 'd'], [2, 'e'], [5, 'without']])
@@ -37,10 +60,18 @@ t.test('what is there is left out, and the rest keeps its offsets but for the la
 t.test('by content: key and value count, headers and time do not', async t => {
   const dedup = new Deduplication(byContent)
   dedup.take(batchOf([{ key: 'a', value: 'b' }]), 0, nowMs)
-  for (const other of [{ key: 'ab', value: '' }, { value: 'b' }, { key: 'a', value: null }, { key: '', value: 'b' }, { key: 'a', value: 'b ' }]) {
+  for (const other of [
+    { key: 'ab', value: '' },
+    { value: 'b' },
+    { key: 'a', value: null },
+    { key: '', value: 'b' },
+    { key: 'a', value: 'b ' }
+  ]) {
     t.equal(dedup.take(batchOf([other]), 1, nowMs), undefined, JSON.stringify(other))
   }
-  t.match(dedup.take(batchOf([{ ...withId('z'), key: 'a', value: 'b', timestampDelta: 9 }]), 2, nowMs), { original: { baseOffset: 0 } })
+  t.match(dedup.take(batchOf([{ ...withId('z'), key: 'a', value: 'b', timestampDelta: 9 }]), 2, nowMs), {
+    original: { baseOffset: 0 }
+  })
 })
 
 t.test('a message that is older than the TTL by either clock is stored again', async t => {
@@ -63,8 +94,14 @@ t.test('a message that is older than the TTL by either clock is stored again', a
 t.test('a batch that cannot be read is stored as it came', async t => {
   const dedup = new Deduplication(byId)
   const broken = frameBatch({ records: [withId('a'), withId('b')], timestamp: nowMs }, encodeRecords([withId('a')]))
-  const unsound = frameBatch({ records: [withId('a')], timestamp: nowMs, attributes: Codec.gzip }, encodeRecords([withId('a')]))
-  const large = frameBatch({ records: [withId('a')], timestamp: nowMs, attributes: Codec.zstd }, compress(Codec.zstd, encodeRecords([withId('a', 'x'.repeat(17 << 20))])))
+  const unsound = frameBatch(
+    { records: [withId('a')], timestamp: nowMs, attributes: Codec.gzip },
+    encodeRecords([withId('a')])
+  )
+  const large = frameBatch(
+    { records: [withId('a')], timestamp: nowMs, attributes: Codec.zstd },
+    compress(Codec.zstd, encodeRecords([withId('a', 'x'.repeat(17 << 20))]))
+  )
   for (const batch of [broken, unsound, large]) {
     t.equal(dedup.take(batch, 0, nowMs), undefined)
     t.equal(dedup.size, 0)
@@ -88,7 +125,10 @@ t.test('leader, follower and a start know the same, whatever is sent, cut, and l
       const offset = log.at(-1)?.end ?? 0
       const names = ids.map(String)
       const records = names.map(id => withId(id))
-      const sent = frameBatch({ records, timestamp: nowMs, attributes: codec | (isPart ? 0x10 : 0) }, compress(codec, encodeRecords(records)))
+      const sent = frameBatch(
+        { records, timestamp: nowMs, attributes: codec | (isPart ? 0x10 : 0) },
+        compress(codec, encodeRecords(records))
+      )
       const repeated = isPart ? undefined : leader.dedup!.take(sent, offset, nowMs)
       const stored = repeated === undefined ? sent : repeated.batch
       const known = new Set(log.flatMap(({ ids }) => ids))
@@ -120,7 +160,9 @@ t.test('leader, follower and a start know the same, whatever is sent, cut, and l
 t.test('snapshots: with known messages in a form of its own, without them as before', async t => {
   const state = new PartitionState(byId)
   const before = new PartitionState()
-  for (const one of [state, before]) one.apply(batchOf([{ value: 'without' }], { producerId: 5, producerEpoch: 0, baseSequence: 0 }))
+  for (const one of [state, before]) {
+    one.apply(batchOf([{ value: 'without' }], { producerId: 5, producerEpoch: 0, baseSequence: 0 }))
+  }
   t.same(state.snapshot(), before.snapshot())
   const batch = batchOf([withId('a')], { producerId: 5, producerEpoch: 0, baseSequence: 1 })
   stamp(batch, 0, 1, 1)
@@ -152,7 +194,11 @@ t.test('a change of the settings keeps what still counts', async t => {
 
 /** Sends at the present time of the cluster. */
 function send (cluster: PartitionCluster, node: Replying, ids: readonly string[], input = {}, acks = -1): number {
-  return cluster.ask(node, { kind: 'append', acks, records: batchOf(ids.map(id => withId(id)), { timestamp: cluster.scheduler.clock.wallMs(), ...input }) })
+  return cluster.ask(node, {
+    kind: 'append',
+    acks,
+    records: batchOf(ids.map(id => withId(id)), { timestamp: cluster.scheduler.clock.wallMs(), ...input })
+  })
 }
 
 async function sent (cluster: PartitionCluster, node: Replying, ids: readonly string[], input = {}): Promise<any> {
@@ -163,7 +209,9 @@ async function sent (cluster: PartitionCluster, node: Replying, ids: readonly st
 
 /** Of messages in the log, with their offsets. */
 const storedIn = (node: Replying): Array<[offset: number, value: string]> =>
-  node.batches().filter(({ bytes }) => !isControl(bytes, 0)).flatMap(({ base, bytes }) => valuesOf(bytes).map(([delta, value]): [number, string] => [base + delta, value]))
+  node.batches().filter(({ bytes }) => !isControl(bytes, 0)).flatMap(({ base, bytes }) =>
+    valuesOf(bytes).map(([delta, value]): [number, string] => [base + delta, value])
+  )
 
 t.test('a repetition waits until the first is committed; if the leader is deposed before, the next one stores it', async t => {
   const cluster = new PartitionCluster({ dedup: byId })
@@ -183,7 +231,10 @@ t.test('a repetition waits until the first is committed; if the leader is depose
   cluster.links.apart.add(leader.member)
   await cluster.until(() => cluster.answer(leader, again) !== undefined, 'it leads no more')
   t.equal(cluster.answer(leader, again).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  await cluster.until(() => cluster.live.some(node => node !== leader && node.replica.canAppend && node.replica.established), 'another leads')
+  await cluster.until(
+    () => cluster.live.some(node => node !== leader && node.replica.canAppend && node.replica.established),
+    'another leads'
+  )
   const next = cluster.live.find(node => node !== leader && node.replica.canAppend)!
   t.match(await sent(cluster, next, ['a']), { errorCode: 0, baseOffset: start }, 'it knows what was committed')
   const stored = await sent(cluster, next, ['b', 'c'])
@@ -191,7 +242,13 @@ t.test('a repetition waits until the first is committed; if the leader is depose
   cluster.links.apart.clear()
   await cluster.even()
   for (const node of cluster.live) t.same(storedIn(node).map(([, value]) => value), ['a', 'b', 'c'])
-  t.same(cluster.live.map(({ replica }) => replica.state.snapshot()).filter((one, _, [other]) => !Buffer.from(one).equals(other!)), [], 'all know the same')
+  t.same(
+    cluster.live.map(({ replica }) => replica.state.snapshot()).filter((one, _, [other]) =>
+      !Buffer.from(one).equals(other!)
+    ),
+    [],
+    'all know the same'
+  )
   t.same(cluster.crashes, [])
   await cluster.close()
 })
@@ -202,16 +259,32 @@ t.test('the sequence of an idempotent producer goes on behind repetitions, also 
   const producer = (baseSequence: number) => ({ producerId: 7, producerEpoch: 0, baseSequence })
   const { baseOffset } = await sent(cluster, leader, ['a', 'b'], producer(0))
   t.match(await sent(cluster, leader, ['a', 'b'], producer(2)), { errorCode: 0, baseOffset }, 'the messages repeat')
-  t.match(await sent(cluster, leader, ['b', 'c', 'a'], producer(4)), { errorCode: 0, baseOffset: baseOffset + 4 }, 'some of them do')
-  t.match(await sent(cluster, leader, ['b', 'c', 'a'], producer(4)), { errorCode: 0, baseOffset: baseOffset + 4 }, 'the batch repeats')
+  t.match(
+    await sent(cluster, leader, ['b', 'c', 'a'], producer(4)),
+    { errorCode: 0, baseOffset: baseOffset + 4 },
+    'some of them do'
+  )
+  t.match(
+    await sent(cluster, leader, ['b', 'c', 'a'], producer(4)),
+    { errorCode: 0, baseOffset: baseOffset + 4 },
+    'the batch repeats'
+  )
   t.equal(cluster.repeated, 4)
   await cluster.even()
-  t.same(leader.batches().map(({ bytes }) => hiddenTypeOf(bytes, 0)).filter(type => type === ControlType.repeated).length, 1)
+  t.same(
+    leader.batches().map(({ bytes }) => hiddenTypeOf(bytes, 0)).filter(type => type === ControlType.repeated).length,
+    1
+  )
   leader.crash(false)
   const next = await cluster.elected()
   t.match(await sent(cluster, next, ['a', 'b'], producer(2)), { errorCode: 0 }, 'the batch came before')
   t.match(await sent(cluster, next, ['d'], producer(7)), { errorCode: 0 })
-  t.same(storedIn(next), [[baseOffset, 'a'], [baseOffset + 1, 'b'], [baseOffset + 6, 'c'], [storedIn(next).at(-1)![0], 'd']])
+  t.same(storedIn(next), [
+    [baseOffset, 'a'],
+    [baseOffset + 1, 'b'],
+    [baseOffset + 6, 'c'],
+    [storedIn(next).at(-1)![0], 'd']
+  ])
   await cluster.close()
 })
 

@@ -4,7 +4,10 @@ import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
-async function setUp (options: ConstructorParameters<typeof PartitionCluster>[0] = {}, batches = 6): Promise<{ cluster: PartitionCluster, leader: Replying, one: Replying, other: Replying }> {
+async function setUp (
+  options: ConstructorParameters<typeof PartitionCluster>[0] = {},
+  batches = 6
+): Promise<{ cluster: PartitionCluster, leader: Replying, one: Replying, other: Replying }> {
   const cluster = new PartitionCluster(options)
   await cluster.elected()
   await cluster.fill(batches)
@@ -21,17 +24,38 @@ const starts = (cluster: PartitionCluster): number[] => cluster.live.map(({ log 
 
 t.test('the start moves for all of them, never back, and never beyond what is committed', async t => {
   const { cluster, leader, one, other } = await setUp()
-  t.match(await cluster.call(leader, { kind: 'delete-records', offset: 4 }), { kind: 'records-deleted', errorCode: 0, logStartOffset: 4 })
+  t.match(await cluster.call(leader, { kind: 'delete-records', offset: 4 }), {
+    kind: 'records-deleted',
+    errorCode: 0,
+    logStartOffset: 4
+  })
   await cluster.until(() => starts(cluster).join() === '4,4,4', 'all begin there')
   t.equal(cluster.fetch(leader, 3).errorCode, ErrorCode.OFFSET_OUT_OF_RANGE)
-  t.equal(cluster.fetch(one, 3, { replicaOk: true }).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, 'its leader says that')
-  t.match(await cluster.call(leader, { kind: 'delete-records', offset: 2 }), { errorCode: 0, logStartOffset: 4 }, 'it never goes back')
-  t.match(await cluster.call(leader, { kind: 'delete-records', offset: 100 }), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, logStartOffset: -1 })
+  t.equal(
+    cluster.fetch(one, 3, { replicaOk: true }).errorCode,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    'its leader says that'
+  )
+  t.match(
+    await cluster.call(leader, { kind: 'delete-records', offset: 2 }),
+    { errorCode: 0, logStartOffset: 4 },
+    'it never goes back'
+  )
+  t.match(await cluster.call(leader, { kind: 'delete-records', offset: 100 }), {
+    errorCode: ErrorCode.OFFSET_OUT_OF_RANGE,
+    logStartOffset: -1
+  })
   const { highWatermark } = leader.replica
-  t.match(await cluster.call(leader, { kind: 'delete-records', offset: -1 }), { errorCode: 0, logStartOffset: highWatermark })
+  t.match(await cluster.call(leader, { kind: 'delete-records', offset: -1 }), {
+    errorCode: 0,
+    logStartOffset: highWatermark
+  })
   for (const { member } of [one, other]) cluster.links.apart.add(member)
   cluster.produce(leader, ['x'])
-  t.equal(cluster.answer(leader, cluster.ask(leader, { kind: 'delete-records', offset: leader.log.logEndOffset }))?.errorCode, ErrorCode.OFFSET_OUT_OF_RANGE)
+  t.equal(
+    cluster.answer(leader, cluster.ask(leader, { kind: 'delete-records', offset: leader.log.logEndOffset }))?.errorCode,
+    ErrorCode.OFFSET_OUT_OF_RANGE
+  )
   t.equal(leader.log.logStartOffset, highWatermark)
   await done(cluster)
 })
@@ -44,7 +68,10 @@ t.test('an answer waits for the commit and for the disk; a later deletion does t
   t.same(asked.map(correlation => cluster.answer(leader, correlation)), [undefined, undefined, undefined])
   t.equal(leader.log.logEndOffset, 8, 'two batches for three requests')
   cluster.links.apart.clear()
-  await cluster.until(() => asked.every(correlation => cluster.answer(leader, correlation) !== undefined), 'they are answered')
+  await cluster.until(
+    () => asked.every(correlation => cluster.answer(leader, correlation) !== undefined),
+    'they are answered'
+  )
   t.ok(asked.every(correlation => cluster.answer(leader, correlation).errorCode === 0))
   await cluster.until(() => starts(cluster).join() === '5,5,5', 'all begin there')
   await done(cluster)
@@ -53,7 +80,9 @@ t.test('an answer waits for the commit and for the disk; a later deletion does t
 for (const end of ['loses power', 'is stopped'] as const) {
   t.test(`a follower that ${end} between the batch that deletes and the word of its commit moves its start when it is back`, async t => {
     const { cluster, leader, one } = await setUp()
-    cluster.links.lose = message => message.to === one.member && (message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 6))
+    cluster.links.lose = message =>
+      message.to === one.member &&
+      (message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 6))
     t.match(await cluster.call(leader, { kind: 'delete-records', offset: 4 }), { errorCode: 0 })
     await cluster.until(() => one.log.durableEndOffset === 7, 'it has the batch')
     t.same([one.replica.highWatermark, one.log.logStartOffset], [6, 0], 'and does not know that it counts')
@@ -69,14 +98,17 @@ for (const end of ['loses power', 'is stopped'] as const) {
 t.test('a new leader that does not know yet what was committed shows no records whose deletion was answered', async t => {
   const { cluster, leader, one, other } = await setUp()
   cluster.links.apart.add(other.member)
-  cluster.links.lose = message => message.to === one.member && (message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 6))
+  cluster.links.lose = message =>
+    message.to === one.member &&
+    (message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 6))
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: 4 }), { errorCode: 0 })
   cluster.links.lose = message => message.kind === 'append-entries'
   leader.crash(false)
   cluster.links.apart.clear()
   cluster.tellPeers(leader.member, false)
   await cluster.until(() => one.replica.role === 'leader', 'it leads')
-  const earliest = (): any => cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }))
+  const earliest = (): any =>
+    cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }))
   t.notOk(one.replica.established)
   t.match(earliest(), { errorCode: 0, offset: 4 })
   t.match(cluster.fetch(one, 3), { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, logStartOffset: 4, plan: null })
@@ -136,17 +168,30 @@ t.test('who comes when one alone had deleted learns of it, also when it begins i
 })
 
 t.test('who is behind begins anew with a start in the middle of a batch, and hides what is before it', async t => {
-  const { cluster, leader, other } = await setUp({ config: { segmentBytesMax: 1500, indexIntervalBytes: 300 }, poolBytes: 8 << 10 }, 1)
+  const { cluster, leader, other } = await setUp({
+    config: { segmentBytesMax: 1500, indexIntervalBytes: 300 },
+    poolBytes: 8 << 10
+  }, 1)
   other.crash(false)
   await cluster.fill(12, 3, 100)
   const start = leader.log.segments[2]!.base + 1
-  t.match(await cluster.call(leader, { kind: 'delete-records', offset: start }), { errorCode: 0, logStartOffset: start })
+  t.match(await cluster.call(leader, { kind: 'delete-records', offset: start }), {
+    errorCode: 0,
+    logStartOffset: start
+  })
   await cluster.until(() => leader.log.firstOffset === start - 1, 'a snapshot covers the deleted files, and they go')
   other.start()
-  await cluster.until(() => cluster.live.length === 3 && cluster.isEven && starts(cluster).every(offset => offset === start), 'all begin there')
+  await cluster.until(
+    () => cluster.live.length === 3 && cluster.isEven && starts(cluster).every(offset => offset === start),
+    'all begin there'
+  )
   t.ok(cluster.links.sent.get('reset-log')! > 0)
   t.equal(cluster.difference(), undefined)
-  t.equal(cluster.fetch(other, start - 1, { replicaOk: true }).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, 'its leader says that')
+  t.equal(
+    cluster.fetch(other, start - 1, { replicaOk: true }).errorCode,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    'its leader says that'
+  )
   await done(cluster)
 })
 
@@ -156,12 +201,17 @@ t.test('a deletion spares what alone says who is in the group until a snapshot s
   cluster.add(4).start()
   await cluster.run(50)
   cluster.assign([2, 3, 4], 1)
-  await cluster.until(() => cluster.leader?.replica.settled === true && cluster.leader.replica.configuration.voters.includes(4 as never), 'it is 2, 3 and 4')
+  await cluster.until(
+    () => cluster.leader?.replica.settled === true && cluster.leader.replica.configuration.voters.includes(4 as never),
+    'it is 2, 3 and 4'
+  )
   cluster.at(1).crash(false)
   const leader = await cluster.elected()
   await cluster.fill(6, 1, 100)
   // The disk takes no snapshot.
-  for (const { disk } of cluster.live) disk.fault = (operation, path) => operation === 'open' && path.includes('.snapshot') ? 'EIO' : undefined
+  for (const { disk } of cluster.live) {
+    disk.fault = (operation, path) => operation === 'open' && path.includes('.snapshot') ? 'EIO' : undefined
+  }
   const asked = cluster.ask(leader, { kind: 'delete-records', offset: -1 })
   await cluster.run(20)
   const said = leader.replica.state.configurations.offset
@@ -202,14 +252,22 @@ t.test('a group that changed and is not written to gives its old batches up all 
   cluster.add(4).start()
   await cluster.run(50)
   cluster.assign([1, 2, 4], 1)
-  await cluster.until(() => cluster.leader!.replica.settled && cluster.leader!.replica.configuration.voters.includes(4 as never), 'it is 1, 2 and 4')
+  await cluster.until(
+    () => cluster.leader!.replica.settled && cluster.leader!.replica.configuration.voters.includes(4 as never),
+    'it is 1, 2 and 4'
+  )
   cluster.at(3).crash(false)
   const said = cluster.leader!.replica.state.configurations.offset
   await cluster.run(5000)
   t.ok(cluster.live.every(({ log }) => log.snapshotOffset > said), 'who is in the group is on the disk soon')
   // What the batches say of their time is long ago.
   await cluster.run(150_000)
-  for (const { log } of cluster.live) t.ok(log.logStartOffset >= 10 && log.snapshotOffset > 10, `start ${log.logStartOffset}, snapshot ${log.snapshotOffset}`)
+  for (const { log } of cluster.live) {
+    t.ok(
+      log.logStartOffset >= 10 && log.snapshotOffset > 10,
+      `start ${log.logStartOffset}, snapshot ${log.snapshotOffset}`
+    )
+  }
   for (const node of cluster.live) node.crash(true)
   for (const member of [1, 2, 4]) cluster.at(member).start()
   await cluster.elected()
@@ -226,19 +284,35 @@ t.test('a snapshot that a disk did not take is taken again, and retention waits 
   await cluster.run(50)
   cluster.at(4).disk.fault = fault
   cluster.assign([1, 2, 4], 1)
-  await cluster.until(() => cluster.leader!.replica.settled && cluster.leader!.replica.configuration.voters.includes(4 as never), 'it is 1, 2 and 4')
+  await cluster.until(
+    () => cluster.leader!.replica.settled && cluster.leader!.replica.configuration.voters.includes(4 as never),
+    'it is 1, 2 and 4'
+  )
   cluster.at(3).crash(false)
   await cluster.run(150_000)
-  for (const { log, replica } of cluster.live) t.ok(log.firstOffset <= replica.state.configurations.offset && log.snapshotOffset === 0, 'what says who is in the group is there')
+  for (const { log, replica } of cluster.live) {
+    t.ok(
+      log.firstOffset <= replica.state.configurations.offset && log.snapshotOffset === 0,
+      'what says who is in the group is there'
+    )
+  }
   for (const { disk } of cluster.live) disk.fault = undefined
   await cluster.run(100_000)
-  for (const { log, replica } of cluster.live) t.ok(log.snapshotOffset > replica.state.configurations.offset && log.logStartOffset >= 10, `start ${log.logStartOffset}, snapshot ${log.snapshotOffset}`)
+  for (const { log, replica } of cluster.live) {
+    t.ok(
+      log.snapshotOffset > replica.state.configurations.offset && log.logStartOffset >= 10,
+      `start ${log.logStartOffset}, snapshot ${log.snapshotOffset}`
+    )
+  }
   await done(cluster)
 })
 
 t.test('what is not committed comes into no snapshot', async t => {
   const { cluster, leader, one, other } = await setUp()
-  const snapshots = async (): Promise<number[]> => (await cluster.within(leader.disk.list('/data/topics/t-0'))).filter(name => name.endsWith('.snapshot')).map(name => Number(name.slice(0, 20)))
+  const snapshots = async (): Promise<number[]> =>
+    (await cluster.within(leader.disk.list('/data/topics/t-0'))).filter(name => name.endsWith('.snapshot')).map(name =>
+      Number(name.slice(0, 20))
+    )
   cluster.assign([1, 2], 1)
   await cluster.until(() => leader.replica.settled && leader.replica.configuration.voters.length === 2, 'it is 1 and 2')
   await cluster.run(3000)
@@ -263,7 +337,8 @@ for (const code of ['EIO', 'ENOSPC'] as const) {
     await cluster.until(() => leader.replica.highWatermark === 11, 'the deletion is committed')
     t.equal(leader.log.durableEndOffset, 6)
     let failures = 1
-    leader.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') && failures-- > 0 ? code : undefined
+    leader.disk.fault = (operation, path) =>
+      operation === 'write' && path.endsWith('.log') && failures-- > 0 ? code : undefined
     await cluster.until(() => leader.replica.role !== 'leader', 'it steps down')
     leader.disk.delayMs = () => 0.05
     await cluster.elected()
@@ -286,7 +361,8 @@ for (const learner of [false, true]) {
     await cluster.run(3000)
     const end = leader.log.logEndOffset
     let failures = 1
-    leader.disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') && failures-- > 0 ? 'EIO' : undefined
+    leader.disk.fault = (operation, path) =>
+      operation === 'sync' && path.endsWith('.log') && failures-- > 0 ? 'EIO' : undefined
     await cluster.fill(4)
     cluster.ask(leader, { kind: 'delete-records', offset: -1 })
     await cluster.until(() => leader.replica.role !== 'leader', 'it steps down')

@@ -21,51 +21,60 @@ class PlainTable {
 }
 
 const step = fc.oneof(
-  { weight: 12, arbitrary: fc.record({ kind: fc.constant('add' as const), id: fc.nat(60), count: fc.integer({ min: 1, max: 90 }) }) },
+  {
+    weight: 12,
+    arbitrary: fc.record({ kind: fc.constant('add' as const), id: fc.nat(60), count: fc.integer({ min: 1, max: 90 }) })
+  },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('truncate' as const), back: fc.nat(200) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('expire' as const), back: fc.nat(300) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('restore' as const), back: fc.nat(50) }) }
 )
 
 t.test('finds the newest message with a hash, whatever was added, cut, forgotten and restored', async () => {
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(1, 3, 255, 256, 257, 700), (steps, messagesMax) => {
-    let table = new MessageTable(messagesMax)
-    const plain = new PlainTable(messagesMax)
-    let end = 0
-    for (const one of steps) {
-      switch (one.kind) {
-        case 'add':
-          for (let i = 0; i < one.count; i++, end++) {
-            table.add(hashOf(one.id + i), end, end * 2)
-            plain.add(one.id + i, end, end * 2)
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), fc.constantFrom(1, 3, 255, 256, 257, 700), (steps, messagesMax) => {
+      let table = new MessageTable(messagesMax)
+      const plain = new PlainTable(messagesMax)
+      let end = 0
+      for (const one of steps) {
+        switch (one.kind) {
+          case 'add':
+            for (let i = 0; i < one.count; i++, end++) {
+              table.add(hashOf(one.id + i), end, end * 2)
+              plain.add(one.id + i, end, end * 2)
+            }
+            break
+          case 'truncate':
+            end = Math.max(0, end - one.back)
+            table.truncate(end)
+            plain.messages = plain.messages.filter(({ offset }) => offset < end)
+            break
+          case 'expire':
+            table.expire((end - one.back) * 2)
+            plain.messages = plain.messages.filter(({ offset }) => offset >= end - one.back)
+            break
+          case 'restore': {
+            const bytes = table.toBytes(end - one.back)
+            table = new MessageTable(messagesMax)
+            table.addBytes(bytes)
+            end = Math.max(0, end - one.back)
+            plain.messages = plain.messages.filter(({ offset }) => offset < end)
           }
-          break
-        case 'truncate':
-          end = Math.max(0, end - one.back)
-          table.truncate(end)
-          plain.messages = plain.messages.filter(({ offset }) => offset < end)
-          break
-        case 'expire':
-          table.expire((end - one.back) * 2)
-          plain.messages = plain.messages.filter(({ offset }) => offset >= end - one.back)
-          break
-        case 'restore': {
-          const bytes = table.toBytes(end - one.back)
-          table = new MessageTable(messagesMax)
-          table.addBytes(bytes)
-          end = Math.max(0, end - one.back)
-          plain.messages = plain.messages.filter(({ offset }) => offset < end)
+        }
+        if (table.count !== plain.messages.length) return false
+        for (let id = 0; id <= 150; id++) {
+          const place = table.find(hashOf(id))
+          const expected = plain.messages.findLast(message => message.id === id)
+          if (
+            expected === undefined
+              ? place !== -1
+              : place === -1 || table.offsetAt(place) !== expected.offset || table.timeAt(place) !== expected.time
+          ) return false
         }
       }
-      if (table.count !== plain.messages.length) return false
-      for (let id = 0; id <= 150; id++) {
-        const place = table.find(hashOf(id))
-        const expected = plain.messages.findLast(message => message.id === id)
-        if (expected === undefined ? place !== -1 : place === -1 || table.offsetAt(place) !== expected.offset || table.timeAt(place) !== expected.time) return false
-      }
-    }
-    return true
-  }))
+      return true
+    })
+  )
 })
 
 t.test('bytes from anywhere in a larger message can be restored', async t => {

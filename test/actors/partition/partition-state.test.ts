@@ -22,7 +22,11 @@ t.test('cut back through an epoch: the producer goes on with the last sequence o
   state.truncate(20)
   t.same(state.check(1, 0, 5, 0), next, 'the epoch before counts again, from where it was')
   t.same(state.check(1, 0, 6, 0), { kind: 'out-of-order' })
-  t.same(state.check(1, 0, 0, 4), { kind: 'out-of-order' }, 'that it is a repetition is forgotten, and so it is refused')
+  t.same(
+    state.check(1, 0, 0, 4),
+    { kind: 'out-of-order' },
+    'that it is a repetition is forgotten, and so it is refused'
+  )
   t.same(state.check(1, 1, 0, 0), next)
   state.update(1, 0, 5, 20, 0, 3)
   t.same(state.check(1, 0, 5, 0), { kind: 'duplicate', baseOffset: 20, lastOffset: 20 })
@@ -46,30 +50,34 @@ t.test('cut back through batches that were evicted', async t => {
 
 t.test('a snapshot that leaves out what stands above an offset is that of a state that was cut there', async () => {
   const batch = fc.record({ id: fc.nat(2), length: fc.integer({ min: 1, max: 3 }), raise: fc.boolean() })
-  fc.assert(fc.property(fc.array(batch, { maxLength: 40 }), fc.double({ min: 0, max: 1, noNaN: true }), (batches, where) => {
-    const state = new ProducerState()
-    const known = new Map<number, { epoch: number, sequence: number }>()
-    const ends = [0]
-    for (const { id, length, raise } of batches) {
-      const before = known.get(id) ?? { epoch: 0, sequence: 0 }
-      const at = raise ? { epoch: before.epoch + 1, sequence: 0 } : before
-      state.update(id, at.epoch, at.sequence, ends.at(-1)!, length - 1, ends.length)
-      known.set(id, { epoch: at.epoch, sequence: at.sequence + length })
-      ends.push(ends.at(-1)! + length)
-    }
-    const end = ends[Math.floor(where * (ends.length - 1))]!
-    const told = new ProducerState()
-    told.restore(state.snapshot(end))
-    state.truncate(end)
-    for (let id = 0; id < 3; id++) {
-      for (let epoch = 0; epoch <= (known.get(id)?.epoch ?? 0); epoch++) {
-        for (let sequence = 0; sequence < 30; sequence++) {
-          if (JSON.stringify(told.check(id, epoch, sequence, 0)) !== JSON.stringify(state.check(id, epoch, sequence, 0))) return false
+  fc.assert(
+    fc.property(fc.array(batch, { maxLength: 40 }), fc.double({ min: 0, max: 1, noNaN: true }), (batches, where) => {
+      const state = new ProducerState()
+      const known = new Map<number, { epoch: number, sequence: number }>()
+      const ends = [0]
+      for (const { id, length, raise } of batches) {
+        const before = known.get(id) ?? { epoch: 0, sequence: 0 }
+        const at = raise ? { epoch: before.epoch + 1, sequence: 0 } : before
+        state.update(id, at.epoch, at.sequence, ends.at(-1)!, length - 1, ends.length)
+        known.set(id, { epoch: at.epoch, sequence: at.sequence + length })
+        ends.push(ends.at(-1)! + length)
+      }
+      const end = ends[Math.floor(where * (ends.length - 1))]!
+      const told = new ProducerState()
+      told.restore(state.snapshot(end))
+      state.truncate(end)
+      for (let id = 0; id < 3; id++) {
+        for (let epoch = 0; epoch <= (known.get(id)?.epoch ?? 0); epoch++) {
+          for (let sequence = 0; sequence < 30; sequence++) {
+            if (
+              JSON.stringify(told.check(id, epoch, sequence, 0)) !== JSON.stringify(state.check(id, epoch, sequence, 0))
+            ) return false
+          }
         }
       }
-    }
-    return told.size === state.size
-  }))
+      return told.size === state.size
+    })
+  )
 })
 
 t.test('producers of a snapshot from before there were floors', async t => {
@@ -89,7 +97,9 @@ function at (offset: number, batch: Uint8Array): Uint8Array {
 t.test('a partition derives producers and starts from its log, and reads both forms of a snapshot', async t => {
   const state = new PartitionState()
   state.apply(at(0, leaderChangeBatch(1, [1])))
-  state.apply(at(1, buildBatch({ records: [{ value: 'a' }, { value: 'b' }], producerId: 5, producerEpoch: 0, baseSequence: 0 })))
+  state.apply(
+    at(1, buildBatch({ records: [{ value: 'a' }, { value: 'b' }], producerId: 5, producerEpoch: 0, baseSequence: 0 }))
+  )
   state.apply(at(3, buildBatch({ records: [{ value: 'c' }] })))
   state.apply(at(4, logStartBatch(2)))
   t.same(state.producers.check(5, 0, 0, 1), { kind: 'duplicate', baseOffset: 1, lastOffset: 2 })
@@ -100,7 +110,7 @@ t.test('a partition derives producers and starts from its log, and reads both fo
   again.starts.commit(5 as Offset)
   t.equal(again.starts.committed, 2)
   state.truncate(2 as Offset)
-  t.same([state.producers.size, state.starts.last], [1, 0], 'the producer\'s batch begins below')
+  t.same([state.producers.size, state.starts.last], [1, 0], "the producer's batch begins below")
   state.truncate(1 as Offset)
   t.equal(state.producers.size, 0)
   const old = new PartitionState()
@@ -168,7 +178,9 @@ t.test('a snapshot has its second form from the first transaction on, and the fi
 
 t.test('a cut below what had counted for good is noticed', async t => {
   const state = new PartitionState()
-  for (const [offset, batch] of [written(0, 0x10), marker(1, false), written(1, 0x10)].entries()) state.apply(at(offset, batch))
+  for (const [offset, batch] of [written(0, 0x10), marker(1, false), written(1, 0x10)].entries()) {
+    state.apply(at(offset, batch))
+  }
   state.transactions!.settle(2)
   state.truncate(2 as Offset)
   t.notOk(state.isOutdated)

@@ -10,7 +10,14 @@ import { Traffic } from '../../../src/actors/partition/traffic.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, PartitionIndex, ThreadIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import type {
+  ActorId,
+  RaftGroupKey,
+  MemberId,
+  PartitionIndex,
+  ThreadIndex,
+  TopicId
+} from '../../../src/base/domain/ids.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../../src/log/log.ts'
@@ -46,12 +53,35 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
     }
   }))
   await system.start(controllerId, async () => ({ receive: () => {} }))
-  await system.start(clientId, async () => ({ receive: message => { answers.push(message as AnyMessage) } }))
+  await system.start(clientId, async () => ({
+    receive: message => {
+      answers.push(message as AnyMessage)
+    }
+  }))
   await system.start(partitionId, async () => {
-    const opened = await Log.open({ directory: '/data/t-0', disk, pool: new BlockPool(1 << 20), clock: systemClock, config: logConfig })
+    const opened = await Log.open({
+      directory: '/data/t-0',
+      disk,
+      pool: new BlockPool(1 << 20),
+      clock: systemClock,
+      config: logConfig
+    })
     if (opened.state === 'damaged') throw new Error(opened.damage.reason)
     const state = new PartitionState()
-    const partitionConfig = { ...logConfig, batchBytesMax: 1 << 20, minInsyncReplicas: 1, timestampAfterMaxMs: 3_600_000, timestampBeforeMaxMs: Infinity, checkRecords: true, delaysByHeaders: false, delayMsMax: 0, pendingRowsMax: 0, halfTimeoutMs: 0, halfCheckMs: 0, halfChecksMax: 0 }
+    const partitionConfig = {
+      ...logConfig,
+      batchBytesMax: 1 << 20,
+      minInsyncReplicas: 1,
+      timestampAfterMaxMs: 3_600_000,
+      timestampBeforeMaxMs: Infinity,
+      checkRecords: true,
+      delaysByHeaders: false,
+      delayMsMax: 0,
+      pendingRowsMax: 0,
+      halfTimeoutMs: 0,
+      halfCheckMs: 0,
+      halfChecksMax: 0
+    }
     return new Partition({
       topicId: 't' as TopicId,
       partition: 0 as PartitionIndex,
@@ -74,7 +104,20 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       config: partitionConfig,
       configOf: () => partitionConfig,
       controller: controllerId,
-      metrics: { appended: () => {}, replicated: () => {}, leading: () => {}, duplicate: () => {}, repeated: () => {}, delivered: () => {}, cancelled: () => {}, undelivered: () => {}, abortedLost: () => {}, refusingTransactions: () => {}, refusing: () => {}, accepting: () => {} },
+      metrics: {
+        appended: () => {},
+        replicated: () => {},
+        leading: () => {},
+        duplicate: () => {},
+        repeated: () => {},
+        delivered: () => {},
+        cancelled: () => {},
+        undelivered: () => {},
+        abortedLost: () => {},
+        refusingTransactions: () => {},
+        refusing: () => {},
+        accepting: () => {}
+      },
       pendingBytesMax: 64 << 20,
       traffic: new Traffic({ own: 0 as ThreadIndex, threads: 1, now: 0, fresh: true }),
       move: () => undefined,
@@ -101,7 +144,9 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       const { replyTo, correlation, term, vote } = asked.shift()!
       system.tell(replyTo, { kind: 'vote-saved', correlation, term, vote, saved: true } as Message)
     },
-    ask: (message: object): void => { system.tell(partitionId, { replyTo: clientId, ...message } as unknown as Message) },
+    ask: (message: object): void => {
+      system.tell(partitionId, { replyTo: clientId, ...message } as unknown as Message)
+    },
     answered: async (count: number): Promise<void> => await until(() => answers.length >= count)
   }
 }
@@ -117,21 +162,31 @@ t.test('batches from another thread that come before the first election are kept
   const receiver = new Link({ thread: 0 as ThreadIndex, outgoing: back, incoming: there, peer: words }, codecs, limits)
   const values = Array.from({ length: 30 }, (_, i) => `${i}`.padStart(400, '.'))
   for (const [correlation, value] of values.entries()) {
-    sender.send(partitionId, { kind: 'append', replyTo: clientId, correlation, acks: -1, records: batchOf([value]) } as Message, false)
+    sender.send(
+      partitionId,
+      { kind: 'append', replyTo: clientId, correlation, acks: -1, records: batchOf([value]) } as Message,
+      false
+    )
     sender.publish()
     receiver.receive((to, message) => system.tell(to, message))
   }
   t.same(answers, [])
   grant()
   await answered(values.length)
-  t.same(answers.map(answer => [answer.correlation, answer.errorCode, answer.baseOffset]), values.map((_, i) => [i, 0, i]))
+  t.same(
+    answers.map(answer => [answer.correlation, answer.errorCode, answer.baseOffset]),
+    values.map((_, i) => [i, 0, i])
+  )
   ask({ kind: 'fetch', correlation: 99, offset: 0, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1 })
   const stored = recordsIn(new Uint8Array(answers.at(-1)!.plan.memory))
   t.same(stored.map(record => record.value), values)
 })
 
 t.test('a sync of `interval` that fails costs what it promised to sync, and the partition goes on in a new term', async t => {
-  const { disk, system, answers, asked, grant, ask, answered } = await setUp(t, { flush: 'interval', flushIntervalMs: 20 })
+  const { disk, system, answers, asked, grant, ask, answered } = await setUp(t, {
+    flush: 'interval',
+    flushIntervalMs: 20
+  })
   grant()
   const syncs = disk.counts.get('sync') ?? 0
   ask({ kind: 'append', correlation: 1, acks: -1, records: batchOf(['synced']) })

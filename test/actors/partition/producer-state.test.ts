@@ -25,7 +25,8 @@ t.test('who wrote last, and what', t => {
   state.update(8, 0, 0, 115, 0, 2)
   state.end(8, { number: 1, epoch: 0, coordinatorTerm: 5, offset: 116 }, 2, 0)
   t.same(state.describe(), [
-    { producerId: 7, producerEpoch: 1, lastSequence: 4, lastTimestamp: 3, coordinatorTerm: -1 }, { producerId: 8, producerEpoch: 0, lastSequence: 0, lastTimestamp: 2, coordinatorTerm: 5 }
+    { producerId: 7, producerEpoch: 1, lastSequence: 4, lastTimestamp: 3, coordinatorTerm: -1 },
+    { producerId: 8, producerEpoch: 0, lastSequence: 0, lastTimestamp: 2, coordinatorTerm: 5 }
   ])
   const restored = new ProducerState()
   restored.restore(state.snapshot())
@@ -109,33 +110,44 @@ t.test('the bound forgets whoever wrote longest ago; expiry by time; truncation 
 })
 
 t.test('a snapshot brings back the same answers', t => {
-  fc.assert(fc.property(fc.array(fc.record({ id: fc.nat(3), length: fc.integer({ min: 1, max: 4 }), raise: fc.boolean() }), { maxLength: 40 }), batches => {
-    const state = new ProducerState()
-    const next = new Map<number, { epoch: number, sequence: number }>()
-    let offset = 0
-    for (const { id, length, raise } of batches) {
-      const at = next.get(id) ?? { epoch: 0, sequence: 0 }
-      if (raise) {
-        at.epoch++
-        at.sequence = 0
+  fc.assert(
+    fc.property(
+      fc.array(fc.record({ id: fc.nat(3), length: fc.integer({ min: 1, max: 4 }), raise: fc.boolean() }), {
+        maxLength: 40
+      }),
+      batches => {
+        const state = new ProducerState()
+        const next = new Map<number, { epoch: number, sequence: number }>()
+        let offset = 0
+        for (const { id, length, raise } of batches) {
+          const at = next.get(id) ?? { epoch: 0, sequence: 0 }
+          if (raise) {
+            at.epoch++
+            at.sequence = 0
+          }
+          if (state.check(id, at.epoch, at.sequence, length - 1).kind !== 'next') return false
+          state.update(id, at.epoch, at.sequence, offset, length - 1, offset)
+          const again = state.check(id, at.epoch, at.sequence, length - 1)
+          if (again.kind !== 'duplicate' || again.baseOffset !== offset) {
+            return false
+          }
+          next.set(id, { epoch: at.epoch, sequence: at.sequence + length })
+          offset += length
+        }
+        const copy = new ProducerState()
+        copy.restore(state.snapshot())
+        for (let id = 0; id < 4; id++) {
+          for (let sequence = 0; sequence < 20; sequence++) {
+            const { epoch } = next.get(id) ?? { epoch: 0 }
+            if (
+              JSON.stringify(copy.check(id, epoch, sequence, 0)) !== JSON.stringify(state.check(id, epoch, sequence, 0))
+            ) return false
+          }
+        }
+        return copy.size === state.size
       }
-      if (state.check(id, at.epoch, at.sequence, length - 1).kind !== 'next') return false
-      state.update(id, at.epoch, at.sequence, offset, length - 1, offset)
-      const again = state.check(id, at.epoch, at.sequence, length - 1)
-      if (again.kind !== 'duplicate' || again.baseOffset !== offset) return false
-      next.set(id, { epoch: at.epoch, sequence: at.sequence + length })
-      offset += length
-    }
-    const copy = new ProducerState()
-    copy.restore(state.snapshot())
-    for (let id = 0; id < 4; id++) {
-      for (let sequence = 0; sequence < 20; sequence++) {
-        const { epoch } = next.get(id) ?? { epoch: 0 }
-        if (JSON.stringify(copy.check(id, epoch, sequence, 0)) !== JSON.stringify(state.check(id, epoch, sequence, 0))) return false
-      }
-    }
-    return copy.size === state.size
-  }))
+    )
+  )
   t.end()
 })
 
@@ -143,7 +155,9 @@ t.test('a replay of very many markers of one producer ends, and a snapshot has t
   const state = new ProducerState()
   const count = 300_000
   // Nothing is settled while a log is replayed.
-  for (let number = 1; number <= count; number++) state.end(7, { epoch: 0, number, coordinatorTerm: 1, offset: number }, 1, 0)
+  for (let number = 1; number <= count; number++) {
+    state.end(7, { epoch: 0, number, coordinatorTerm: 1, offset: number }, 1, 0)
+  }
   const snapshot = state.snapshot(Infinity, count + 1)
   t.ok(snapshot.length < 100, `${snapshot.length} bytes`)
   const restored = new ProducerState()

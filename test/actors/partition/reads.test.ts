@@ -18,15 +18,35 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
     logEndOffset: 100,
     lastTerm: 6,
     termAt: (offset: number) => offset < 60 ? 5 : 6,
-    epochEndOffset: (term: number) => term >= 6 ? { term: 6, endOffset: 100 } : term === 5 ? { term: 5, endOffset: 60 } : undefined,
+    epochEndOffset: (term: number) =>
+      term >= 6 ? { term: 6, endOffset: 100 } : term === 5 ? { term: 5, endOffset: 60 } : undefined,
     read: () => undefined,
     timestampPlan: (timestamp: number, end: number) => ({ timestamp, end })
   }
-  const replica = { log, readable: true, role: 'leader', leader: 1, established: true, term: 6, highWatermark: 100, ...change }
-  return { reads: new Reads(replica as unknown as Replica, state), answers, out: { tell: (_to: ActorId, message: Record<string, unknown>) => { answers.push(message) } } as unknown as Outbox }
+  const replica = {
+    log,
+    readable: true,
+    role: 'leader',
+    leader: 1,
+    established: true,
+    term: 6,
+    highWatermark: 100,
+    ...change
+  }
+  return {
+    reads: new Reads(replica as unknown as Replica, state),
+    answers,
+    out: {
+      tell: (_to: ActorId, message: Record<string, unknown>) => {
+        answers.push(message)
+      }
+    } as unknown as Outbox
+  }
 }
 
-const fetch = (more: Partial<Fetch>): Fetch => ({ kind: 'fetch', ...asked, bytesMax: 1000, leaderEpoch: 6, replicaOk: true, ...more } as Fetch)
+const fetch = (
+  more: Partial<Fetch>
+): Fetch => ({ kind: 'fetch', ...asked, bytesMax: 1000, leaderEpoch: 6, replicaOk: true, ...more } as Fetch)
 
 t.test('a follower that is behind its reader has nothing for it, and does not say that the log was cut', async t => {
   const follower = kit({ readable: false, role: 'follower' })
@@ -35,7 +55,12 @@ t.test('a follower that is behind its reader has nothing for it, and does not sa
 })
 
 t.test('what a follower has removed its leader may still have: it does not say that it is gone', async t => {
-  for (const [role, errorCode] of [[{}, ErrorCode.OFFSET_OUT_OF_RANGE], [{ readable: false, role: 'follower' }, ErrorCode.NOT_LEADER_OR_FOLLOWER]] as const) {
+  for (
+    const [role, errorCode] of [
+      [{}, ErrorCode.OFFSET_OUT_OF_RANGE],
+      [{ readable: false, role: 'follower' }, ErrorCode.NOT_LEADER_OR_FOLLOWER]
+    ] as const
+  ) {
     const { reads, answers, out } = kit(role)
     reads.answerFetch(fetch({ offset: 9 }), out)
     t.match(answers, [{ errorCode, plan: null }])
@@ -50,7 +75,7 @@ t.test('a follower says that the log was cut where a later term shows it, as a l
   }
 })
 
-t.test('a client may say the leader\'s own epoch, of which nothing is in the log yet: @platformatic/kafka always does', async t => {
+t.test("a client may say the leader's own epoch, of which nothing is in the log yet: @platformatic/kafka always does", async t => {
   const { reads, answers, out } = kit({ term: 7 })
   reads.answerFetch(fetch({ offset: 80, leaderEpoch: 7, lastFetchedEpoch: 7 }), out)
   t.match(answers, [{ errorCode: ErrorCode.NONE, diverging: null }])
@@ -78,6 +103,13 @@ t.test('an epoch that retention took away ended where the log begins: who has re
 
 t.test('a leader that does not know yet what is committed looks for no moment, and knows where its log begins', async t => {
   const { reads, answers, out } = kit({ established: false, highWatermark: 60 })
-  for (const timestamp of [-1, -3, 123, -2]) reads.listOffset({ kind: 'list-offset', ...asked, timestamp, leaderEpoch: -1 }, out)
-  t.same(answers.map(({ errorCode }) => errorCode), [ErrorCode.OFFSET_NOT_AVAILABLE, ErrorCode.OFFSET_NOT_AVAILABLE, ErrorCode.OFFSET_NOT_AVAILABLE, ErrorCode.NONE])
+  for (const timestamp of [-1, -3, 123, -2]) {
+    reads.listOffset({ kind: 'list-offset', ...asked, timestamp, leaderEpoch: -1 }, out)
+  }
+  t.same(answers.map(({ errorCode }) => errorCode), [
+    ErrorCode.OFFSET_NOT_AVAILABLE,
+    ErrorCode.OFFSET_NOT_AVAILABLE,
+    ErrorCode.OFFSET_NOT_AVAILABLE,
+    ErrorCode.NONE
+  ])
 })

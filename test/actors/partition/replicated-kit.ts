@@ -37,7 +37,10 @@ export interface PartitionClusterOptions extends ClusterOptions {
   readonly jobs?: JobSettings
 }
 
-interface Store { readonly kind: 'store', readonly batch: Uint8Array }
+interface Store {
+  readonly kind: 'store'
+  readonly batch: Uint8Array
+}
 
 /** Its leader also takes batches that no client may write. */
 class StoringPartition extends Partition {
@@ -102,7 +105,11 @@ export class PartitionCluster extends Cluster<PartitionState> {
           this.wheels.set(node.member, wheel)
           return wheel
         }
-        if (node.system.stateOf(wheelId) === ActorState.free) node.system.start(wheelId, makeWheel).catch(error => { node.crashes.push(error) })
+        if (node.system.stateOf(wheelId) === ActorState.free) {
+          node.system.start(wheelId, makeWheel).catch(error => {
+            node.crashes.push(error)
+          })
+        }
         return new StoringPartition(replica, state, {
           topicId: '000102030405060708090a0b0c0d0e0f' as TopicId,
           partition: 0 as PartitionIndex,
@@ -114,14 +121,23 @@ export class PartitionCluster extends Cluster<PartitionState> {
           metrics: {
             appended: () => {},
             replicated: () => {},
-            leading: leads => { if (leads) this.leads.add(node.member); else this.leads.delete(node.member) },
+            leading: leads => {
+              if (leads) this.leads.add(node.member)
+              else this.leads.delete(node.member)
+            },
             duplicate: () => {},
-            repeated: count => { this.repeated += count },
+            repeated: count => {
+              this.repeated += count
+            },
             delivered: () => {},
             cancelled: () => {},
             undelivered: () => {},
-            abortedLost: producerId => { this.lost.push(producerId) },
-            refusingTransactions: () => { this.refusals++ },
+            abortedLost: producerId => {
+              this.lost.push(producerId)
+            },
+            refusingTransactions: () => {
+              this.refusals++
+            },
             refusing: () => {},
             accepting: () => {}
           },
@@ -129,7 +145,10 @@ export class PartitionCluster extends Cluster<PartitionState> {
           holdsJobs: options.holdsJobs === true,
           ...options.jobs,
           traffic: { count: () => this.wantsMove ? 1 : undefined } as unknown as Traffic,
-          move: () => { this.moves++; return undefined },
+          move: () => {
+            this.moves++
+            return undefined
+          },
           wheel: wheelId,
           dateDoubt: now => date.doubt(now),
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
@@ -164,8 +183,21 @@ export class PartitionCluster extends Cluster<PartitionState> {
   }
 
   /** @returns the correlation of an append */
-  produce (node: Replying, values: readonly string[], { acks = -1, ...more }: { readonly acks?: number, readonly producerId?: number, readonly producerEpoch?: number, readonly baseSequence?: number } = {}): number {
-    return this.ask(node, { kind: 'append', acks, records: buildBatch({ records: values.map(value => ({ value })), timestamp: 1_700_000_000_000, ...more }) })
+  produce (
+    node: Replying,
+    values: readonly string[],
+    { acks = -1, ...more }: {
+      readonly acks?: number
+      readonly producerId?: number
+      readonly producerEpoch?: number
+      readonly baseSequence?: number
+    } = {}
+  ): number {
+    return this.ask(node, {
+      kind: 'append',
+      acks,
+      records: buildBatch({ records: values.map(value => ({ value })), timestamp: 1_700_000_000_000, ...more })
+    })
   }
 
   /** Puts a batch into the leader's log, whatever a client may write. */
@@ -177,21 +209,35 @@ export class PartitionCluster extends Cluster<PartitionState> {
   async fill (batches: number, records = 1, bytes = 20): Promise<void> {
     const leader = await this.elected()
     for (let i = 0; i < batches; i++) {
-      const correlation = this.produce(leader, Array.from({ length: records }, (_, r) => `${i}.${r}`.padEnd(bytes, '.')))
+      const correlation = this.produce(
+        leader,
+        Array.from({ length: records }, (_, r) => `${i}.${r}`.padEnd(bytes, '.'))
+      )
       await this.until(() => this.answer(leader, correlation) !== undefined, 'an answer')
-      if (this.answer(leader, correlation).errorCode !== 0) throw new Error(`error ${this.answer(leader, correlation).errorCode}`)
+      if (this.answer(leader, correlation).errorCode !== 0) {
+        throw new Error(`error ${this.answer(leader, correlation).errorCode}`)
+      }
     }
     await this.even()
   }
 
   fetch (node: Replying, offset: number, more: object = {}): any {
-    const correlation = this.ask(node, { kind: 'fetch', offset, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1, ...more })
+    const correlation = this.ask(node, {
+      kind: 'fetch',
+      offset,
+      bytesMax: 1 << 20,
+      leaderEpoch: -1,
+      beyond: -1,
+      ...more
+    })
     return this.answer(node, correlation)
   }
 
   /** @param settled  the group is known to have come there */
   assign (voters: readonly number[], generation: number, settled = false): void {
-    for (const node of this.live) node.tell({ kind: 'partition-assigned', voters: voters as MemberId[], generation, settled, certain: true })
+    for (const node of this.live) {
+      node.tell({ kind: 'partition-assigned', voters: voters as MemberId[], generation, settled, certain: true })
+    }
   }
 
   announcements (node: Replying): LeaderElected[] {

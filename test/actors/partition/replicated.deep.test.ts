@@ -8,7 +8,10 @@ import { clientId } from '../../replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 /** One leader and two followers that hold a few batches. */
-async function setUp (options: ConstructorParameters<typeof PartitionCluster>[0] = {}, batches = 3): Promise<{ cluster: PartitionCluster, leader: Replying, one: Replying, other: Replying }> {
+async function setUp (
+  options: ConstructorParameters<typeof PartitionCluster>[0] = {},
+  batches = 3
+): Promise<{ cluster: PartitionCluster, leader: Replying, one: Replying, other: Replying }> {
   const cluster = new PartitionCluster(options)
   await cluster.elected()
   if (batches > 0) await cluster.fill(batches)
@@ -48,7 +51,11 @@ t.test('acks: all waits for a majority, the leader alone for its own disk, nobod
 t.test('who does not lead takes nothing', async t => {
   const { cluster, one } = await setUp()
   t.equal(cluster.answer(one, cluster.produce(one, ['x'])).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  for (const message of [{ kind: 'delete-records', offset: 1 }, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }, { kind: 'epoch-end', leaderEpoch: 1, currentLeaderEpoch: -1 }]) {
+  for (const message of [
+    { kind: 'delete-records', offset: 1 },
+    { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 },
+    { kind: 'epoch-end', leaderEpoch: 1, currentLeaderEpoch: -1 }
+  ]) {
     t.equal(cluster.answer(one, cluster.ask(one, message)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, message.kind)
   }
   t.equal(one.log.logEndOffset, 3)
@@ -73,7 +80,11 @@ t.test('min.insync.replicas above the majority: with too few in sync acks=all is
   await cluster.until(() => leader.replica.inSync().length === 3, 'they are in sync')
   await cluster.fill(1)
   cluster.tellPeers(one.member, false)
-  t.equal(cluster.answer(leader, cluster.produce(leader, ['w'])).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS, 'the links know at once')
+  t.equal(
+    cluster.answer(leader, cluster.produce(leader, ['w'])).errorCode,
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    'the links know at once'
+  )
   await done(cluster)
 })
 
@@ -100,11 +111,27 @@ t.test('a repeated batch is stored once, and answered when the first is committe
   await cluster.until(() => leader.replica.highWatermark === 2, 'two of three have it')
   const third = cluster.produce(leader, ['a', 'b'], batch)
   await cluster.run(50)
-  t.same([first, again, third].map(correlation => cluster.answer(leader, correlation)), [undefined, undefined, undefined], 'not yet on as many as was asked for')
+  t.same([first, again, third].map(correlation => cluster.answer(leader, correlation)), [
+    undefined,
+    undefined,
+    undefined
+  ], 'not yet on as many as was asked for')
   cluster.links.apart.clear()
-  await cluster.until(() => [first, again, third].every(correlation => cluster.answer(leader, correlation) !== undefined), 'all have it')
-  t.same([first, again, third].map(correlation => cluster.answer(leader, correlation)).map(({ errorCode, baseOffset }) => [errorCode, baseOffset]), [[0, 0], [0, 0], [0, 0]])
-  t.match(cluster.answer(leader, cluster.produce(leader, ['a', 'b'], batch)), { errorCode: 0, baseOffset: 0 }, 'from now on at once')
+  await cluster.until(
+    () => [first, again, third].every(correlation => cluster.answer(leader, correlation) !== undefined),
+    'all have it'
+  )
+  t.same(
+    [first, again, third].map(correlation => cluster.answer(leader, correlation)).map((
+      { errorCode, baseOffset }
+    ) => [errorCode, baseOffset]),
+    [[0, 0], [0, 0], [0, 0]]
+  )
+  t.match(
+    cluster.answer(leader, cluster.produce(leader, ['a', 'b'], batch)),
+    { errorCode: 0, baseOffset: 0 },
+    'from now on at once'
+  )
   t.equal(leader.log.logEndOffset, 2)
   const ahead = cluster.produce(leader, ['x'], { ...batch, baseSequence: 9 })
   t.equal(cluster.answer(leader, ahead), undefined, 'what is final is not said before it has asked the others')
@@ -123,25 +150,43 @@ t.test('a new leader knows the batches of the old one, and those that were lost 
   cluster.produce(leader, ['b'], { ...batch, baseSequence: 1 })
   await cluster.run(50)
   cluster.tellPeers(leader.member, false)
-  await cluster.until(() => [one, other].some(({ replica }) => replica.canAppend && replica.established), 'another leads')
+  await cluster.until(
+    () => [one, other].some(({ replica }) => replica.canAppend && replica.established),
+    'another leads'
+  )
   const next = [one, other].find(({ replica }) => replica.role === 'leader')!
-  t.match(cluster.answer(next, cluster.produce(next, ['a'], { ...batch, baseSequence: 0 })), { errorCode: 0, baseOffset: 3 })
+  t.match(cluster.answer(next, cluster.produce(next, ['a'], { ...batch, baseSequence: 0 })), {
+    errorCode: 0,
+    baseOffset: 3
+  })
   const repeated = cluster.produce(next, ['b'], { ...batch, baseSequence: 1 })
   await cluster.until(() => cluster.answer(next, repeated) !== undefined, 'it is taken anew')
-  t.match(cluster.answer(next, repeated), { errorCode: 0, baseOffset: 5 }, 'behind the batch with which the leader began')
+  t.match(
+    cluster.answer(next, repeated),
+    { errorCode: 0, baseOffset: 5 },
+    'behind the batch with which the leader began'
+  )
   cluster.links.apart.clear()
   await cluster.even()
-  for (const { state } of cluster.live) t.same(state.producers.check(7, 0, 1, 0), { kind: 'duplicate', baseOffset: 5, lastOffset: 5 })
+  for (const { state } of cluster.live) {
+    t.same(state.producers.check(7, 0, 1, 0), { kind: 'duplicate', baseOffset: 5, lastOffset: 5 })
+  }
   await done(cluster, cluster.difference() === undefined ? [] : [cluster.difference()!])
 })
 
 t.test('appends and deletions that wait are answered when the lead is lost', async t => {
   const { cluster, leader, one, other } = await setUp()
   cutOff(cluster, one, other)
-  const waiting = [cluster.produce(leader, ['x']), cluster.produce(leader, ['y']), cluster.ask(leader, { kind: 'delete-records', offset: 2 })]
+  const waiting = [
+    cluster.produce(leader, ['x']),
+    cluster.produce(leader, ['y']),
+    cluster.ask(leader, { kind: 'delete-records', offset: 2 })
+  ]
   const watching = cluster.ask(leader, { kind: 'fetch', offset: 3, bytesMax: 1000, leaderEpoch: -1, beyond: 3 })
   await cluster.until(() => leader.replica.role !== 'leader', 'it hears from nobody')
-  for (const correlation of [...waiting, watching]) t.equal(cluster.answer(leader, correlation).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  for (const correlation of [...waiting, watching]) {
+    t.equal(cluster.answer(leader, correlation).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }
   t.notOk(cluster.leads.has(leader.member))
   await done(cluster)
 })
@@ -156,11 +201,22 @@ t.test('a follower shows what it knows to be committed, and nothing else', async
   cluster.produce(leader, ['x'])
   await cluster.run(20)
   cluster.links.apart.delete(one.member)
-  cluster.links.lose = message => message.to === one.member && message.kind === 'append-entries' && message.highWatermark > 4
+  cluster.links.lose = message =>
+    message.to === one.member && message.kind === 'append-entries' && message.highWatermark > 4
   await cluster.until(() => one.log.durableEndOffset === 5, 'it has it')
-  if (one.replica.highWatermark === 4) t.match(cluster.fetch(one, 4, { replicaOk: true }), { errorCode: 0, plan: null, highWatermark: 4 })
-  t.match(cluster.fetch(one, 1000, { replicaOk: true }), { errorCode: 0, plan: null }, 'a follower that is behind its reader says nothing about that')
-  t.equal((await cluster.call(leader, { kind: 'fetch', offset: 1000, bytesMax: 1000, leaderEpoch: -1, beyond: -1 })).errorCode, ErrorCode.OFFSET_OUT_OF_RANGE)
+  if (one.replica.highWatermark === 4) {
+    t.match(cluster.fetch(one, 4, { replicaOk: true }), { errorCode: 0, plan: null, highWatermark: 4 })
+  }
+  t.match(
+    cluster.fetch(one, 1000, { replicaOk: true }),
+    { errorCode: 0, plan: null },
+    'a follower that is behind its reader says nothing about that'
+  )
+  t.equal(
+    (await cluster.call(leader, { kind: 'fetch', offset: 1000, bytesMax: 1000, leaderEpoch: -1, beyond: -1 }))
+      .errorCode,
+    ErrorCode.OFFSET_OUT_OF_RANGE
+  )
   t.match(cluster.fetch(leader, 1, { replicaOk: true }), { errorCode: 0 })
   await done(cluster)
 })
@@ -173,14 +229,31 @@ t.test('a follower without a leader whose word it has shows nothing', async t =>
   await cluster.elected()
   await cluster.even()
   const follower = cluster.followers[0]!
-  t.match(cluster.fetch(follower, 1, { replicaOk: true, leaderEpoch: follower.replica.term }), { errorCode: 0, highWatermark: 4 })
+  t.match(cluster.fetch(follower, 1, { replicaOk: true, leaderEpoch: follower.replica.term }), {
+    errorCode: 0,
+    highWatermark: 4
+  })
   await done(cluster)
 })
 
 t.test('a fetch that waits at a follower is answered when more is committed', async t => {
   const { cluster, one } = await setUp()
-  const watching = cluster.ask(one, { kind: 'fetch', offset: 3, bytesMax: 1000, leaderEpoch: -1, beyond: 3, replicaOk: true })
-  const given = cluster.ask(one, { kind: 'fetch', offset: 3, bytesMax: 1000, leaderEpoch: -1, beyond: 3, replicaOk: true })
+  const watching = cluster.ask(one, {
+    kind: 'fetch',
+    offset: 3,
+    bytesMax: 1000,
+    leaderEpoch: -1,
+    beyond: 3,
+    replicaOk: true
+  })
+  const given = cluster.ask(one, {
+    kind: 'fetch',
+    offset: 3,
+    bytesMax: 1000,
+    leaderEpoch: -1,
+    beyond: 3,
+    replicaOk: true
+  })
   one.tell({ kind: 'unwatch', replyTo: 5, correlation: given })
   t.equal(cluster.answer(one, watching), undefined)
   await cluster.fill(1)
@@ -191,32 +264,61 @@ t.test('a fetch that waits at a follower is answered when more is committed', as
 
 t.test('readers wait for what they can see: a batch that only brokers read wakes nobody, and who does not wait is told how to get past it', async t => {
   const { cluster, leader, one } = await setUp()
-  const watch = (node: Replying, offset: number, beyond: number): number => cluster.ask(node, { kind: 'fetch', offset, bytesMax: 1 << 20, leaderEpoch: -1, beyond, replicaOk: true })
+  const watch = (node: Replying, offset: number, beyond: number): number =>
+    cluster.ask(node, { kind: 'fetch', offset, bytesMax: 1 << 20, leaderEpoch: -1, beyond, replicaOk: true })
   const waiting = [leader, one].map(node => [node, watch(node, 3, 3)] as const)
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: 1 }), { errorCode: 0 })
   await cluster.even()
   t.equal(leader.replica.highWatermark, 4)
   const { term } = leader.replica
   for (const node of [leader, one]) {
-    t.match(cluster.fetch(node, 3, { replicaOk: true }), { errorCode: 0, highWatermark: 4, plan: { bytes: 0, offset: 3, endOffset: 4, fillerTerm: term } })
+    t.match(cluster.fetch(node, 3, { replicaOk: true }), {
+      errorCode: 0,
+      highWatermark: 4,
+      plan: { bytes: 0, offset: 3, endOffset: 4, fillerTerm: term }
+    })
     t.match(cluster.fetch(node, 4, { replicaOk: true }), { errorCode: 0, highWatermark: 4, plan: null })
   }
-  t.match(await cluster.call(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }), { offset: 4 })
+  t.match(await cluster.call(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }), {
+    offset: 4
+  })
   waiting.push([leader, watch(leader, 3, 4)])
   for (const [node, correlation] of waiting) t.equal(cluster.answer(node, correlation), undefined)
   await cluster.fill(1)
-  for (const [node, correlation] of waiting) t.match(cluster.answer(node, correlation), { errorCode: 0, highWatermark: 5, plan: { fillerTerm: undefined, endOffset: 5 } })
+  for (const [node, correlation] of waiting) {
+    t.match(cluster.answer(node, correlation), {
+      errorCode: 0,
+      highWatermark: 5,
+      plan: { fillerTerm: undefined, endOffset: 5 }
+    })
+  }
   await done(cluster)
 })
 
 t.test('who believes in another leader epoch is told so', async t => {
   const { cluster, leader, one } = await setUp()
   const { term } = leader.replica
-  for (const [leaderEpoch, errorCode] of [[term, 0], [term - 1, ErrorCode.FENCED_LEADER_EPOCH], [term + 1, ErrorCode.UNKNOWN_LEADER_EPOCH]] as const) {
+  for (
+    const [leaderEpoch, errorCode] of [
+      [term, 0],
+      [term - 1, ErrorCode.FENCED_LEADER_EPOCH],
+      [term + 1, ErrorCode.UNKNOWN_LEADER_EPOCH]
+    ] as const
+  ) {
     t.equal(cluster.fetch(leader, 1, { leaderEpoch }).errorCode, errorCode)
     t.equal(cluster.fetch(one, 1, { leaderEpoch, replicaOk: true }).errorCode, errorCode)
-    t.equal(cluster.answer(leader, cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch })).errorCode, errorCode)
-    t.equal(cluster.answer(leader, cluster.ask(leader, { kind: 'epoch-end', leaderEpoch: 1, currentLeaderEpoch: leaderEpoch })).errorCode, errorCode)
+    t.equal(
+      cluster.answer(leader, cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch }))
+        .errorCode,
+      errorCode
+    )
+    t.equal(
+      cluster.answer(
+        leader,
+        cluster.ask(leader, { kind: 'epoch-end', leaderEpoch: 1, currentLeaderEpoch: leaderEpoch })
+      ).errorCode,
+      errorCode
+    )
   }
   await done(cluster)
 })
@@ -231,11 +333,22 @@ t.test('a reader whose log left this one is told where', async t => {
   const end = next.log.logEndOffset
   t.same([next.log.epochEndOffset(1 as never), end], [{ term: 1, endOffset: 3 }, 6])
   t.same(cluster.fetch(next, 3, { lastFetchedEpoch: 1 }).diverging, null, 'it read up to where that leader ended')
-  t.match(cluster.fetch(next, 5, { lastFetchedEpoch: 1 }), { errorCode: 0, plan: null, diverging: { epoch: 1, endOffset: 3 } }, 'it read what was lost')
+  t.match(cluster.fetch(next, 5, { lastFetchedEpoch: 1 }), {
+    errorCode: 0,
+    plan: null,
+    diverging: { epoch: 1, endOffset: 3 }
+  }, 'it read what was lost')
   t.same(cluster.fetch(next, 5, { lastFetchedEpoch: term }).diverging, null)
-  t.same(cluster.fetch(next, 9, { lastFetchedEpoch: term }).diverging, { epoch: term, endOffset: end }, 'before any talk of ranges')
+  t.same(
+    cluster.fetch(next, 9, { lastFetchedEpoch: term }).diverging,
+    { epoch: term, endOffset: end },
+    'before any talk of ranges'
+  )
   const epochEnd = (leaderEpoch: number): unknown[] => {
-    const { errorCode, leaderEpoch: epoch, endOffset } = cluster.answer(next, cluster.ask(next, { kind: 'epoch-end', leaderEpoch, currentLeaderEpoch: -1 }))
+    const { errorCode, leaderEpoch: epoch, endOffset } = cluster.answer(
+      next,
+      cluster.ask(next, { kind: 'epoch-end', leaderEpoch, currentLeaderEpoch: -1 })
+    )
     return [errorCode, epoch, endOffset]
   }
   t.same([epochEnd(1), epochEnd(term), epochEnd(0)], [[0, 1, 3], [0, term, end], [0, 0, 0]])
@@ -247,24 +360,45 @@ t.test('a reader that knows a later epoch begins anew only where no successor ca
   const { term } = leader.replica
   const ask = (): number[] => [
     cluster.ask(leader, { kind: 'epoch-end', leaderEpoch: term + 3, currentLeaderEpoch: -1 }),
-    cluster.ask(leader, { kind: 'fetch', offset: 1, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1, lastFetchedEpoch: term + 3 })
+    cluster.ask(leader, {
+      kind: 'fetch',
+      offset: 1,
+      bytesMax: 1 << 20,
+      leaderEpoch: -1,
+      beyond: -1,
+      lastFetchedEpoch: term + 3
+    })
   ]
   const answers = async (asked: number[]): Promise<unknown[]> => {
-    await cluster.until(() => asked.every(correlation => cluster.answer(leader, correlation) !== undefined), 'it is answered')
+    await cluster.until(
+      () => asked.every(correlation => cluster.answer(leader, correlation) !== undefined),
+      'it is answered'
+    )
     return asked.map(correlation => cluster.answer(leader, correlation))
   }
   const led = ask()
-  t.same(led.map(correlation => cluster.answer(leader, correlation)), [undefined, undefined], 'the others are asked first')
-  t.match(await answers(led), [{ errorCode: 0, leaderEpoch: -1, endOffset: -1 }, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, diverging: null }])
+  t.same(
+    led.map(correlation => cluster.answer(leader, correlation)),
+    [undefined, undefined],
+    'the others are asked first'
+  )
+  t.match(await answers(led), [
+    { errorCode: 0, leaderEpoch: -1, endOffset: -1 },
+    { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, diverging: null }
+  ])
   cutOff(cluster, one, other)
-  t.match(await answers(ask()), [{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }, { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH }], 'which this one cannot know any more')
+  t.match(await answers(ask()), [
+    { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER },
+    { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH }
+  ], 'which this one cannot know any more')
   await done(cluster)
 })
 
 t.test('before a leader knows what was committed it tells no end of the log, and shows no more than it knows', async t => {
   const { cluster, leader, one, other } = await setUp()
   cutOff(cluster, other)
-  cluster.links.lose = message => message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 3)
+  cluster.links.lose = message =>
+    message.kind === 'heartbeat' || (message.kind === 'append-entries' && message.highWatermark > 3)
   const answered = cluster.produce(leader, ['x'])
   await cluster.until(() => cluster.answer(leader, answered)?.errorCode === 0, 'it is committed')
   t.same([one.log.logEndOffset, one.replica.highWatermark], [4, 3], 'which the follower has, and does not know of')
@@ -274,10 +408,18 @@ t.test('before a leader knows what was committed it tells no end of the log, and
   cluster.tellPeers(leader.member, false)
   await cluster.until(() => one.replica.role === 'leader', 'it leads')
   t.notOk(one.replica.established)
-  const latest = (): any => cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }))
+  const latest = (): any =>
+    cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }))
   t.same([latest().errorCode, latest().offset], [ErrorCode.OFFSET_NOT_AVAILABLE, -1])
-  t.match(cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 })), { errorCode: 0, offset: 0 })
-  t.match(cluster.fetch(one, 3), { errorCode: 0, plan: null, highWatermark: 3 }, 'not out of range: it may be committed')
+  t.match(
+    cluster.answer(one, cluster.ask(one, { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 })),
+    { errorCode: 0, offset: 0 }
+  )
+  t.match(
+    cluster.fetch(one, 3),
+    { errorCode: 0, plan: null, highWatermark: 3 },
+    'not out of range: it may be committed'
+  )
   cluster.links.lose = () => false
   await cluster.until(() => one.replica.established, 'it has committed a batch of its own')
   t.match(latest(), { errorCode: 0, offset: 5, leaderEpoch: one.replica.term })
@@ -300,7 +442,15 @@ t.test('a replica of a single voter that is another answers at once that it does
 t.test('a leader announces itself: once in its term, and again when the group changes', async t => {
   const { cluster, leader, one, other } = await setUp()
   const group = { topicId: '000102030405060708090a0b0c0d0e0f', partition: 0, leader: leader.member }
-  t.same(cluster.announcements(leader), [{ kind: 'leader-elected', ...group, term: 1, inSync: [1, 2, 3], voters: [1, 2, 3], joint: false, generation: -1 }])
+  t.same(cluster.announcements(leader), [{
+    kind: 'leader-elected',
+    ...group,
+    term: 1,
+    inSync: [1, 2, 3],
+    voters: [1, 2, 3],
+    joint: false,
+    generation: -1
+  }])
   await cluster.fill(5)
   await cluster.run(5000)
   t.equal(cluster.announcements(leader).length, 1, 'nothing has changed')
@@ -328,10 +478,17 @@ t.test('who shall hold the partition: a leader goes there, and says how far it i
   cluster.add(4).start()
   await cluster.run(50)
   cluster.assign([1, 2, 4], 7)
-  await cluster.until(() => cluster.announcements(leader).at(-1)!.joint === false && cluster.announcements(leader).at(-1)!.generation === 7, 'it has arrived')
+  await cluster.until(
+    () =>
+      cluster.announcements(leader).at(-1)!.joint === false && cluster.announcements(leader).at(-1)!.generation === 7,
+    'it has arrived'
+  )
   const said = cluster.announcements(leader)
   t.same(said.at(-1)!.voters, [1, 2, 4])
-  t.same(said.filter(({ joint }) => joint === false).map(({ voters, generation }) => [voters!.join(), generation]), [['1,2,3', -1], ['1,2,4', 7]])
+  t.same(said.filter(({ joint }) => joint === false).map(({ voters, generation }) => [voters!.join(), generation]), [
+    ['1,2,3', -1],
+    ['1,2,4', 7]
+  ])
   t.ok(said.every(({ voters, joint }) => joint === true || voters!.length === 3))
   cluster.assign([1, 2, 3], 6)
   await cluster.run(2000)
@@ -349,7 +506,10 @@ t.test('voters that are not committed yet are not announced', async t => {
   for (let i = 0; i < 20_000 && leader.replica.configuration.outgoing.length === 0; i++) await cluster.run(0.1)
   for (const node of cluster.followers) cluster.links.apart.add(node.member)
   await cluster.run(200)
-  t.same([leader.replica.role, leader.replica.configuration.voters, leader.replica.configuration.outgoing], ['leader', [1, 2, 4], [1, 2, 3]])
+  t.same(
+    [leader.replica.role, leader.replica.configuration.voters, leader.replica.configuration.outgoing],
+    ['leader', [1, 2, 4], [1, 2, 3]]
+  )
   t.match(cluster.announcements(leader).at(-1), { voters: [1, 2, 3], joint: true, generation: 7 })
   await done(cluster)
 })
@@ -419,14 +579,22 @@ t.test('all disks are full: what was committed is read on, writes get the error,
   t.ok(cluster.announcements(leader).some(({ term }) => term === leader.replica.term), 'and says so')
   t.match(cluster.fetch(leader, 0), { errorCode: 0, highWatermark: 3, plan: {} })
   t.match(cluster.fetch(leader, 3), { errorCode: 0, plan: null })
-  for (const node of cluster.live) t.equal(cluster.answer(node, cluster.produce(node, ['y'])).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
+  for (const node of cluster.live) {
+    t.equal(cluster.answer(node, cluster.produce(node, ['y'])).errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
+  }
   for (const node of cluster.live) node.disk.capacity = Infinity
   await cluster.fill(2)
-  t.equal(cluster.answer(cluster.leader!, cluster.ask(cluster.leader!, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 })).errorCode, 0)
+  t.equal(
+    cluster.answer(
+      cluster.leader!,
+      cluster.ask(cluster.leader!, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 })
+    ).errorCode,
+    0
+  )
   await done(cluster)
 })
 
-t.test('beyond the log\'s end: a leader says so once others confirm that it leads, and never when it has a successor', async t => {
+t.test("beyond the log's end: a leader says so once others confirm that it leads, and never when it has a successor", async t => {
   const { cluster, leader, one, other } = await setUp()
   const asked = cluster.ask(leader, { kind: 'fetch', offset: 9, bytesMax: 1000, leaderEpoch: -1, beyond: -1 })
   t.equal(cluster.answer(leader, asked), undefined, 'not before it has asked')
@@ -466,17 +634,27 @@ t.test('while it hands over nobody is sent away before it is known who leads nex
   const { length } = leader.answers
   const before = cluster.produce(leader, ['under way'])
   leader.tell({ kind: 'transfer-leader', to: one.member })
-  const during = [cluster.produce(leader, ['x']), cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 })]
+  const during = [
+    cluster.produce(leader, ['x']),
+    cluster.ask(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 })
+  ]
   t.ok(during.every(correlation => cluster.answer(leader, correlation) === undefined), 'they wait')
   await cluster.until(() => {
-    for (const { correlation } of leader.answers.slice(length + answered.length)) answered.push({ correlation, leaderKnown: leader.replica.leader === one.member })
+    for (const { correlation } of leader.answers.slice(length + answered.length)) {
+      answered.push({ correlation, leaderKnown: leader.replica.leader === one.member })
+    }
     return answered.length === 3
   }, 'all are answered')
   t.equal(one.replica.role, 'leader')
   const codes = [before, ...during].map(correlation => cluster.answer(leader, correlation).errorCode)
   t.ok([0, ErrorCode.NOT_LEADER_OR_FOLLOWER].includes(codes[0]))
   t.same(codes.slice(1), [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_LEADER_OR_FOLLOWER])
-  t.ok(answered.every(({ correlation, leaderKnown }) => leaderKnown || cluster.answer(leader, correlation).errorCode === 0), 'when the next one is known')
+  t.ok(
+    answered.every(({ correlation, leaderKnown }) =>
+      leaderKnown || cluster.answer(leader, correlation).errorCode === 0
+    ),
+    'when the next one is known'
+  )
   await done(cluster)
 })
 
@@ -509,8 +687,15 @@ t.test('a partition alone whose vote cannot be written answers all the same', as
   await cluster.run(5000)
   t.same(held.map(correlation => cluster.answer(only, correlation)), [undefined, undefined], 'it may go well yet')
   await cluster.run(10_000)
-  t.same(held.map(correlation => cluster.answer(only, correlation)?.errorCode), [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_LEADER_OR_FOLLOWER])
-  t.equal(cluster.answer(only, cluster.produce(only, ['z'])).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, 'later ones at once')
+  t.same(held.map(correlation => cluster.answer(only, correlation)?.errorCode), [
+    ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER
+  ])
+  t.equal(
+    cluster.answer(only, cluster.produce(only, ['z'])).errorCode,
+    ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    'later ones at once'
+  )
   only.disk.fault = undefined
   await cluster.until(() => only.replica.canAppend, 'the disk works again')
   const late = cluster.produce(only, ['late'])
@@ -565,7 +750,13 @@ for (const initial of [[1], [1, 2, 3]]) {
   t.test(`retention takes no producer's place along, with ${initial.length} ${initial.length === 1 ? 'replica' : 'replicas'}`, async t => {
     const cluster = new PartitionCluster({ initial, config: { retentionMs: 3_600_000 } })
     const append = async (baseSequence: number): Promise<number> => {
-      const records = buildBatch({ records: [{ value: 'x' }], timestamp: cluster.scheduler.clock.wallMs(), producerId: 7, producerEpoch: 0, baseSequence })
+      const records = buildBatch({
+        records: [{ value: 'x' }],
+        timestamp: cluster.scheduler.clock.wallMs(),
+        producerId: 7,
+        producerEpoch: 0,
+        baseSequence
+      })
       return (await cluster.call(await cluster.elected(), { kind: 'append', acks: -1, records })).errorCode
     }
     t.equal(await append(0), 0)
@@ -613,9 +804,15 @@ t.test('two replicas: the one that starts without its log does not help a former
   await cluster.run(50)
   cluster.assign([3, 4], 1)
   const third = cluster.at(3)
-  await cluster.until(() => third.replica.configuration.voters.join() === '3,4' && cluster.leader!.replica.settled, 'it is 3 and 4')
+  await cluster.until(
+    () => third.replica.configuration.voters.join() === '3,4' && cluster.leader!.replica.settled,
+    'it is 3 and 4'
+  )
   cluster.at(2).crash(false)
-  t.equal((await cluster.call(await cluster.elected(), { kind: 'append', acks: -1, records: batchOf(1, 10) })).errorCode, 0)
+  t.equal(
+    (await cluster.call(await cluster.elected(), { kind: 'append', acks: -1, records: batchOf(1, 10) })).errorCode,
+    0
+  )
   const end = cluster.leader!.replica.highWatermark
   for (const node of [third, fourth]) await node.stop()
   await third.loseLog()
@@ -635,7 +832,10 @@ t.test('a voter whose log was removed does not help to elect who lacks what was 
   const { cluster, leader, one, other } = await setUp()
   await other.stop()
   const sent = ['a', 'b', 'c', 'd'].map(value => cluster.produce(leader, [value]))
-  await cluster.until(() => sent.every(correlation => cluster.answer(leader, correlation)?.errorCode === 0), 'two of three have them')
+  await cluster.until(
+    () => sent.every(correlation => cluster.answer(leader, correlation)?.errorCode === 0),
+    'two of three have them'
+  )
   await one.stop()
   await leader.stop()
   await one.loseLog()
@@ -647,7 +847,10 @@ t.test('a voter whose log was removed does not help to elect who lacks what was 
   await cluster.run(180_000)
   t.equal(cluster.leader, undefined, 'only the third has all records')
   leader.start()
-  await cluster.until(() => cluster.live.length === 3 && cluster.leader !== undefined && cluster.isEven, 'all hold the same')
+  await cluster.until(
+    () => cluster.live.length === 3 && cluster.leader !== undefined && cluster.isEven,
+    'all hold the same'
+  )
   t.ok(one.log.logEndOffset >= 7)
   await cluster.until(() => !one.replica.amnesia, 'it is a voter again')
   t.equal(cluster.difference(), undefined)

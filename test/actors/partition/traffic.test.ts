@@ -3,7 +3,10 @@ import { Traffic } from '../../../src/actors/partition/traffic.ts'
 import type { ThreadIndex } from '../../../src/base/domain/ids.ts'
 
 /** Runs a load of requests a millisecond, and returns when the first move is wanted, and where to. */
-function firstMove (load: (ms: number) => readonly number[], options: { fresh?: boolean, ms?: number } = {}): { at: number, to: number } | undefined {
+function firstMove (
+  load: (ms: number) => readonly number[],
+  options: { fresh?: boolean, ms?: number } = {}
+): { at: number, to: number } | undefined {
   const traffic = new Traffic({ own: 0 as ThreadIndex, threads: 3, now: 0, fresh: options.fresh ?? true })
   for (let ms = 0; ms < (options.ms ?? 30_000); ms++) {
     for (const thread of load(ms)) {

@@ -18,8 +18,19 @@ interface Written {
 
 export class TransactionCluster extends PartitionCluster {
   /** @returns the correlation of an append */
-  write (node: Replying, { producerId = 7, epoch = 0, sequence = 0, adds = false, id = 'orders', records = [{ value: 'x' }], acks = -1 }: Written = {}): number {
-    const batch = buildBatch({ records, timestamp: 1_700_000_000_000, attributes: 0x10, producerId, producerEpoch: epoch, baseSequence: sequence })
+  write (
+    node: Replying,
+    { producerId = 7, epoch = 0, sequence = 0, adds = false, id = 'orders', records = [{ value: 'x' }], acks = -1 }:
+      Written = {}
+  ): number {
+    const batch = buildBatch({
+      records,
+      timestamp: 1_700_000_000_000,
+      attributes: 0x10,
+      producerId,
+      producerEpoch: epoch,
+      baseSequence: sequence
+    })
     return this.ask(node, { kind: 'append', acks, records: batch, transaction: { id, adds } })
   }
 
@@ -31,20 +42,44 @@ export class TransactionCluster extends PartitionCluster {
   /** The coordinator answers the newest question. */
   join (node: Replying, number: number, more: Partial<TransactionJoined> = {}): void {
     const { correlation } = this.questions(node).at(-1)!
-    node.tell({ kind: 'transaction-joined', correlation, errorCode: 0, number, missing: [], ...more } satisfies TransactionJoined)
+    node.tell(
+      {
+        kind: 'transaction-joined',
+        correlation,
+        errorCode: 0,
+        number,
+        missing: [],
+        ...more
+      } satisfies TransactionJoined
+    )
   }
 
   /** All coordinators answer who were asked for an outcome; those that are not in `known` have never heard of the transaction. */
   tellOutcome (node: Replying, known: Readonly<Record<number, Partial<OutcomeKnown>>> = {}): void {
-    const asked = this.questions(node).filter(({ question }) => question.kind === 'find-outcome').slice(-transactionsTopic.partitions)
+    const asked = this.questions(node).filter(({ question }) => question.kind === 'find-outcome').slice(
+      -transactionsTopic.partitions
+    )
     for (const [index, { correlation }] of asked.entries()) {
-      node.tell({ kind: 'outcome-known', correlation, errorCode: 0, outcome: 'unknown', number: 0, markerEpoch: -1, ...known[index] } satisfies OutcomeKnown)
+      node.tell(
+        {
+          kind: 'outcome-known',
+          correlation,
+          errorCode: 0,
+          outcome: 'unknown',
+          number: 0,
+          markerEpoch: -1,
+          ...known[index]
+        } satisfies OutcomeKnown
+      )
     }
   }
 
   /** @returns the correlation of a question with one marker */
   mark (node: Replying, number: number, { producerId = 7, epoch = 0, isCommit = true } = {}): number {
-    return this.ask(node, { kind: 'write-markers', markers: [{ producerId, epoch, number, isCommit, coordinatorTerm: 1 }] })
+    return this.ask(node, {
+      kind: 'write-markers',
+      markers: [{ producerId, epoch, number, isCommit, coordinatorTerm: 1 }]
+    })
   }
 
   async errorOf (node: Replying, correlation: number): Promise<number> {
@@ -61,7 +96,9 @@ export class TransactionCluster extends PartitionCluster {
   }
 }
 
-export async function setUp (options: PartitionClusterOptions = {}): Promise<{ cluster: TransactionCluster, leader: Replying }> {
+export async function setUp (
+  options: PartitionClusterOptions = {}
+): Promise<{ cluster: TransactionCluster, leader: Replying }> {
   const cluster = new TransactionCluster({ initial: [1], ...options })
   return { cluster, leader: await cluster.elected() }
 }

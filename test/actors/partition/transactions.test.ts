@@ -16,7 +16,14 @@ t.test('the first batch of a transaction waits for the coordinator, the others b
   t.same(first.map(correlation => cluster.answer(leader, correlation)), [undefined, undefined, undefined])
   t.match(cluster.questions(leader), [{
     place: { transactionalId: 'orders' },
-    question: { kind: 'join-transaction', transactionalId: 'orders', producerId: 7, epoch: 0, topics: [['000102030405060708090a0b0c0d0e0f', [0]]], adds: false }
+    question: {
+      kind: 'join-transaction',
+      transactionalId: 'orders',
+      producerId: 7,
+      epoch: 0,
+      topics: [['000102030405060708090a0b0c0d0e0f', [0]]],
+      adds: false
+    }
   }])
   const from = leader.log.logEndOffset
   cluster.join(leader, 1)
@@ -33,8 +40,16 @@ t.test('what a zombie is told does not reach its successor', async t => {
   const [question] = cluster.questions(leader)
   const successor = cluster.write(leader, { epoch: 1 })
   cluster.join(leader, 4)
-  leader.tell({ kind: 'transaction-joined', correlation: question!.correlation, errorCode: ErrorCode.PRODUCER_FENCED, number: 0, missing: [] })
-  for (const correlation of zombies) t.equal(await cluster.errorOf(leader, correlation), ErrorCode.INVALID_PRODUCER_EPOCH)
+  leader.tell({
+    kind: 'transaction-joined',
+    correlation: question!.correlation,
+    errorCode: ErrorCode.PRODUCER_FENCED,
+    number: 0,
+    missing: []
+  })
+  for (const correlation of zombies) {
+    t.equal(await cluster.errorOf(leader, correlation), ErrorCode.INVALID_PRODUCER_EPOCH)
+  }
   t.equal(await cluster.errorOf(leader, successor), ErrorCode.NONE)
   t.equal(await cluster.errorOf(leader, cluster.write(leader)), ErrorCode.INVALID_PRODUCER_EPOCH)
   t.equal(cluster.questions(leader).length, 2, 'the partition knows the higher epoch')
@@ -72,7 +87,11 @@ t.test('a yes that is older than the marker is none', async t => {
   t.equal(await cluster.errorOf(leader, batch), ErrorCode.INVALID_TXN_STATE)
   const next = cluster.write(leader)
   for (let i = 0; i < 2; i++) cluster.join(leader, 5)
-  t.equal(await cluster.errorOf(leader, next), ErrorCode.NOT_ENOUGH_REPLICAS, 'an old coordinator says it again and again')
+  t.equal(
+    await cluster.errorOf(leader, next),
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    'an old coordinator says it again and again'
+  )
   t.equal(leader.state.transactions!.openCount, 0)
   await done(cluster)
 })
@@ -87,7 +106,11 @@ t.test('a marker counts once for its number; a late one does not end the next tr
   await cluster.begin(leader, 2, { sequence: 1 })
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1, { isCommit: false })), ErrorCode.NONE, 'late')
   leader.state.producers.forgetAll()
-  t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1, { isCommit: false })), ErrorCode.NONE, 'late, and the partition has forgotten the producer')
+  t.equal(
+    await cluster.errorOf(leader, cluster.mark(leader, 1, { isCommit: false })),
+    ErrorCode.NONE,
+    'late, and the partition has forgotten the producer'
+  )
   t.same([leader.log.logEndOffset, leader.state.transactions!.openFrom(7)], [end + 1, end])
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 2)), ErrorCode.NONE)
   t.equal(leader.state.transactions!.openCount, 0)
@@ -97,12 +120,33 @@ t.test('a marker counts once for its number; a late one does not end the next tr
 t.test('batches outside of transactions, and without an id', async t => {
   const { cluster, leader } = await setUp()
   await cluster.begin(leader, 1)
-  t.equal(await cluster.errorOf(leader, cluster.produce(leader, ['x'], { producerId: 7, producerEpoch: 0, baseSequence: 1 })), ErrorCode.INVALID_TXN_STATE)
-  t.equal(await cluster.errorOf(leader, cluster.produce(leader, ['x'], { producerId: 8, producerEpoch: 0, baseSequence: 0 })), ErrorCode.NONE)
-  const records = buildBatch({ records: [{ value: 'x' }], attributes: 0x10, producerId: 8, producerEpoch: 0, baseSequence: 1 })
-  t.equal(await cluster.errorOf(leader, cluster.ask(leader, { kind: 'append', acks: -1, records })), ErrorCode.INVALID_RECORD)
+  t.equal(
+    await cluster.errorOf(leader, cluster.produce(leader, ['x'], { producerId: 7, producerEpoch: 0, baseSequence: 1 })),
+    ErrorCode.INVALID_TXN_STATE
+  )
+  t.equal(
+    await cluster.errorOf(leader, cluster.produce(leader, ['x'], { producerId: 8, producerEpoch: 0, baseSequence: 0 })),
+    ErrorCode.NONE
+  )
+  const records = buildBatch({
+    records: [{ value: 'x' }],
+    attributes: 0x10,
+    producerId: 8,
+    producerEpoch: 0,
+    baseSequence: 1
+  })
+  t.equal(
+    await cluster.errorOf(leader, cluster.ask(leader, { kind: 'append', acks: -1, records })),
+    ErrorCode.INVALID_RECORD
+  )
   const nobody = buildBatch({ records: [{ value: 'x' }], attributes: 0x10 })
-  t.equal(await cluster.errorOf(leader, cluster.ask(leader, { kind: 'append', acks: -1, records: nobody, transaction: { id: 'a', adds: true } })), ErrorCode.INVALID_RECORD)
+  t.equal(
+    await cluster.errorOf(
+      leader,
+      cluster.ask(leader, { kind: 'append', acks: -1, records: nobody, transaction: { id: 'a', adds: true } })
+    ),
+    ErrorCode.INVALID_RECORD
+  )
   await done(cluster)
 })
 
@@ -110,7 +154,10 @@ t.test('batches wait in bounded room, one however large it is', async t => {
   const { cluster, leader } = await setUp()
   const room = cluster.joinRoom
   const large = cluster.write(leader, { records: [{ value: 'x'.repeat(1_040_000) }] })
-  t.equal(await cluster.errorOf(leader, cluster.write(leader, { producerId: 8, records: [{ value: 'x'.repeat(10_000) }] })), ErrorCode.NOT_ENOUGH_REPLICAS)
+  t.equal(
+    await cluster.errorOf(leader, cluster.write(leader, { producerId: 8, records: [{ value: 'x'.repeat(10_000) }] })),
+    ErrorCode.NOT_ENOUGH_REPLICAS
+  )
   t.equal(cluster.questions(leader).length, 1)
   cluster.join(leader, 1)
   t.equal(await cluster.errorOf(leader, large), ErrorCode.NONE)
@@ -144,8 +191,14 @@ t.test('a leader that is cut off: what waits is refused, its marker is taken bac
   const waits = cluster.write(leader, { producerId: 8 })
   await cluster.run(10)
   t.equal(leader.state.transactions!.openCount, 0)
-  t.same([marker, again].map(correlation => cluster.answer(leader, correlation)), [undefined, undefined], 'it is not committed')
-  for (const correlation of [marker, again, waits]) t.equal(await cluster.errorOf(leader, correlation), ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  t.same(
+    [marker, again].map(correlation => cluster.answer(leader, correlation)),
+    [undefined, undefined],
+    'it is not committed'
+  )
+  for (const correlation of [marker, again, waits]) {
+    t.equal(await cluster.errorOf(leader, correlation), ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }
   cluster.join(leader, 1)
   const next = await cluster.elected()
   t.not(next.member, leader.member)
@@ -153,15 +206,24 @@ t.test('a leader that is cut off: what waits is refused, its marker is taken bac
   t.equal(cluster.questions(next).length, 0)
   cluster.links.apart.clear()
   await cluster.even()
-  const open = cluster.live.map(({ state }) => [state.transactions!.openFrom(7), state.transactions!.openFrom(8), state.producers.endedOf(7)])
+  const open = cluster.live.map((
+    { state }
+  ) => [state.transactions!.openFrom(7), state.transactions!.openFrom(8), state.producers.endedOf(7)])
   t.same(open, open.map(() => [open[0]![0], undefined, undefined]), 'the same everywhere')
   t.ok(Number.isInteger(open[0]![0]))
-  t.equal(await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })), ErrorCode.NOT_ENOUGH_REPLICAS, 'it has to find out which transaction that is')
+  t.equal(
+    await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })),
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    'it has to find out which transaction that is'
+  )
   cluster.tellOutcome(next, { 0: { outcome: 'aborted', number: 1, markerEpoch: 0 } })
   t.equal(await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })), ErrorCode.NONE)
   await cluster.even()
   await cluster.run(100)
-  t.same(cluster.live.map(({ state, log }) => state.transactions!.stableEnd(log.logEndOffset)), cluster.live.map(({ log }) => log.logEndOffset))
+  t.same(
+    cluster.live.map(({ state, log }) => state.transactions!.stableEnd(log.logEndOffset)),
+    cluster.live.map(({ log }) => log.logEndOffset)
+  )
   t.same(cluster.live.map(({ state }) => state.transactions!.abortedCount), [1, 1, 1])
   await done(cluster)
 })
@@ -193,7 +255,10 @@ t.test('a new leader that knows nothing else of the producer asks which transact
   const next = await cluster.elected()
   const [from] = [next.state.transactions!.openFrom(7)]
   t.equal(await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })), ErrorCode.NOT_ENOUGH_REPLICAS)
-  t.same(cluster.questions(next).map(({ place }) => place), Array.from({ length: transactionsTopic.partitions }, (_, transactions) => ({ transactions })))
+  t.same(
+    cluster.questions(next).map(({ place }) => place),
+    Array.from({ length: transactionsTopic.partitions }, (_, transactions) => ({ transactions }))
+  )
   t.match(cluster.questions(next)[0]!.question, { kind: 'find-outcome', producerId: 7, epoch: 0 })
   cluster.tellOutcome(next, { 3: { errorCode: ErrorCode.NOT_COORDINATOR }, 5: { outcome: 'open', number: 2 } })
   t.equal(await cluster.errorOf(next, cluster.mark(next, 1, { isCommit: false })), ErrorCode.NONE, 'late')
@@ -208,11 +273,14 @@ t.test('a new leader that knows nothing else of the producer asks which transact
 t.test('a transaction that hangs ends as its coordinator says; if all are certain that they do not know it, it is aborted', async t => {
   const { openMsMax } = hangingPace
   hangingPace.openMsMax = 60_000
-  t.teardown(() => { hangingPace.openMsMax = openMsMax })
+  t.teardown(() => {
+    hangingPace.openMsMax = openMsMax
+  })
   const { cluster, leader } = await setUp()
   for (const producerId of [7, 8, 9]) await cluster.begin(leader, 4, { producerId })
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 4, { producerId: 9 })), ErrorCode.NONE)
-  const asked = (): number => cluster.questions(leader).filter(({ question }) => question.kind === 'find-outcome').length
+  const asked = (): number =>
+    cluster.questions(leader).filter(({ question }) => question.kind === 'find-outcome').length
   await cluster.until(() => asked() === 2 * transactionsTopic.partitions, 'it asks for both', 100_000)
   cluster.tellOutcome(leader, { 0: { errorCode: ErrorCode.NOT_COORDINATOR } })
   await cluster.run(6000)
@@ -239,7 +307,11 @@ t.test('a new leader asks about inherited transactions at its first check, so re
   await cluster.begin(leader, 4)
   await leader.stop()
   leader.start()
-  await cluster.until(() => cluster.questions(leader).some(({ question }) => question.kind === 'find-outcome'), 'it asks', 40_000)
+  await cluster.until(
+    () => cluster.questions(leader).some(({ question }) => question.kind === 'find-outcome'),
+    'it asks',
+    40_000
+  )
   cluster.tellOutcome(leader)
   await cluster.run(10)
   t.same([leader.state.transactions!.openCount, cluster.lost], [0, [7]])
@@ -251,15 +323,23 @@ t.test('the next transaction begins, and the marker of the last one was lost: th
   await cluster.begin(leader, 1)
   const from = leader.log.logEndOffset
   await cluster.begin(leader, 2, { epoch: 1 })
-  t.same([leader.state.transactions!.openFrom(7), leader.state.producers.endedOf(7)?.number, cluster.lost], [from + 1, 1, [7]])
+  t.same(
+    [leader.state.transactions!.openFrom(7), leader.state.producers.endedOf(7)?.number, cluster.lost],
+    [from + 1, 1, [7]]
+  )
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 2, { epoch: 2 })), ErrorCode.NONE)
-  t.match(leader.state.transactions!.abortedIn(0, from + 3, 10).ranges, [{ producerId: 7, first: from - 1, marker: from }])
+  t.match(leader.state.transactions!.abortedIn(0, from + 3, 10).ranges, [{
+    producerId: 7,
+    first: from - 1,
+    marker: from
+  }])
   await done(cluster)
 })
 
 t.test('an operator aborts a transaction, unless a coordinator knows better', async t => {
   const { cluster, leader } = await setUp()
-  const abort = ({ producerId = 7, epoch = 1, coordinatorTerm = 1 } = {}): number => cluster.ask(leader, { kind: 'abort-transaction', producerId, epoch, coordinatorTerm })
+  const abort = ({ producerId = 7, epoch = 1, coordinatorTerm = 1 } = {}): number =>
+    cluster.ask(leader, { kind: 'abort-transaction', producerId, epoch, coordinatorTerm })
   const end = leader.log.logEndOffset
   t.equal(await cluster.errorOf(leader, abort()), ErrorCode.NONE, 'nothing is open')
   t.equal(leader.log.logEndOffset, end)
@@ -286,7 +366,11 @@ t.test('an operator aborts a transaction, unless a coordinator knows better', as
   await cluster.begin(leader, 3, { epoch: 2 })
   const committed = abort({ epoch: 2 })
   cluster.tellOutcome(leader, { 9: { outcome: 'committed', number: 3, markerEpoch: 3 } })
-  t.equal(await cluster.errorOf(leader, committed), ErrorCode.INVALID_TXN_STATE, 'it ends as its coordinator has decided')
+  t.equal(
+    await cluster.errorOf(leader, committed),
+    ErrorCode.INVALID_TXN_STATE,
+    'it ends as its coordinator has decided'
+  )
   t.same([leader.state.transactions!.openCount, leader.state.transactions!.abortedCount], [0, 1])
   await cluster.begin(leader, 4, { epoch: 3 })
   const late = abort({ epoch: 3 })
@@ -302,7 +386,9 @@ t.test('with too many aborted transactions in memory no new ones are taken, and 
   const transactions = leader.state.transactions!
   for (let i = 0; i < 100_000; i++) transactions.ended(100 + i, 0, 1000 + i, false)
   transactions.settle(1_000_000)
-  for (const producerId of [8, 9]) t.equal(await cluster.errorOf(leader, cluster.write(leader, { producerId })), ErrorCode.NOT_ENOUGH_REPLICAS)
+  for (const producerId of [8, 9]) {
+    t.equal(await cluster.errorOf(leader, cluster.write(leader, { producerId })), ErrorCode.NOT_ENOUGH_REPLICAS)
+  }
   t.equal(cluster.refusals, 1)
   t.equal(await cluster.errorOf(leader, cluster.write(leader, { sequence: 1 })), ErrorCode.NONE, 'the open one goes on')
   await done(cluster)

@@ -31,10 +31,19 @@ class Leader {
     }
   } as unknown as Outbox
 
-  constructor () { this.alarms.begin(this.#out) }
+  constructor () {
+    this.alarms.begin(this.#out)
+  }
 
   put (dueMs: number): void {
-    const row = this.rows.set(this.#id++, { due: dueMs, state: RowState.waiting, ownId: '', priority: 0, attempts: 0, token: 0 }, place)
+    const row = this.rows.set(this.#id++, {
+      due: dueMs,
+      state: RowState.waiting,
+      ownId: '',
+      priority: 0,
+      attempts: 0,
+      token: 0
+    }, place)
     this.alarms.set(row)
   }
 
@@ -73,7 +82,9 @@ class Leader {
 
   get late (): number {
     let late = 0
-    for (let row = 0; row < this.rows.end; row++) if (this.rows.state(row) !== 0 && this.rows.due(row) <= this.nowMs) late++
+    for (let row = 0; row < this.rows.end; row++) {
+      if (this.rows.state(row) !== 0 && this.rows.due(row) <= this.nowMs) late++
+    }
     return late
   }
 }
@@ -85,18 +96,21 @@ t.test('no row that is due is left, whatever its time and however the clock move
     fc.record({ do: fc.constantFrom('reschedule', 'end'), row: fc.nat(20), ms: time }),
     fc.record({ do: fc.constant('pass'), row: fc.constant(0), ms: time })
   )
-  fc.assert(fc.property(fc.array(step, { maxLength: 60 }), steps => {
-    const leader = new Leader()
-    for (const { do: what, row, ms } of steps) {
-      if (what === 'put') leader.put(leader.nowMs + ms)
-      else if (what === 'reschedule') leader.reschedule(row, leader.nowMs + ms)
-      else if (what === 'end') leader.end(row)
-      else leader.nowMs += ms
-      leader.settle()
-      if (leader.late > 0) return false
-    }
-    return true
-  }), { numRuns: 500 })
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), steps => {
+      const leader = new Leader()
+      for (const { do: what, row, ms } of steps) {
+        if (what === 'put') leader.put(leader.nowMs + ms)
+        else if (what === 'reschedule') leader.reschedule(row, leader.nowMs + ms)
+        else if (what === 'end') leader.end(row)
+        else leader.nowMs += ms
+        leader.settle()
+        if (leader.late > 0) return false
+      }
+      return true
+    }),
+    { numRuns: 500 }
+  )
 })
 
 t.test('the wheel knows only of what is due soon', async t => {

@@ -36,7 +36,9 @@ function watchRows (test: Pick<typeof t, 'teardown'>): () => Rows[] {
     all.add(this)
     advance.call(this, out, now)
   }
-  test.teardown(() => { Pending.prototype.advance = advance })
+  test.teardown(() => {
+    Pending.prototype.advance = advance
+  })
   return () => Array.from(all, ({ store }) => store!.rows)
 }
 
@@ -100,8 +102,14 @@ t.test('after a burst the rows take little memory, and the messages that outlive
 t.test('after a burst of jobs the rows take little memory, and the remaining jobs keep their order', async t => {
   const tables = watchRows(t)
   const jobs = await setUpJobs({ initial: [1], timing })
-  const job = (i: number): object =>
-    ({ tube: stays(i) ? 'stays' : 'a', priority: 0, delayMs: 0, ttrMs: hourMs, ownId: '', body: Buffer.from(`${i}`) })
+  const job = (i: number): object => ({
+    tube: stays(i) ? 'stays' : 'a',
+    priority: 0,
+    delayMs: 0,
+    ttrMs: hourMs,
+    ownId: '',
+    body: Buffer.from(`${i}`)
+  })
   const { ids } = await jobs.call({ kind: 'put-jobs', jobs: Array.from({ length: 6000 }, (_, i) => job(i)) })
   const [held] = await jobs.claim({ tubes: ['stays'] })
   const finish = { kind: 'finish-job', token: 0, to: 'deleted', delayMs: 0, priority: -1 }
@@ -123,7 +131,9 @@ t.test('commits are delivered even if they alone make more rows busy than delive
   }
   const { busyRowsMax } = deliveryLimits
   deliveryLimits.busyRowsMax = 20
-  t.teardown(() => { deliveryLimits.busyRowsMax = busyRowsMax })
+  t.teardown(() => {
+    deliveryLimits.busyRowsMax = busyRowsMax
+  })
   const messages = offsets.map(offset => ({ offset, ownId: null }))
   const committed = await cluster.call(leader, { kind: 'pending-ask', action: 'commit', messages })
   t.match(committed, { messages: offsets.map(() => ({ state: PendingStatus.delivered })) })
@@ -144,7 +154,9 @@ t.test('reads of small messages that lie between ordinary records count towards 
       done(bytes)
     })
   }
-  t.teardown(() => { SegmentReader.prototype.readPieces = readPieces })
+  t.teardown(() => {
+    SegmentReader.prototype.readPieces = readPieces
+  })
   cluster.aheadMs = hourMs
   await cluster.run(3000)
   t.match(await totals(cluster, leader), { delivered: 640 })

@@ -18,7 +18,8 @@ async function prepare (cluster: PartitionCluster, node: Replying, name: string,
 async function replace (cluster: PartitionCluster, leader: Replying): Promise<Replying> {
   cluster.links.apart.add(leader.member)
   cluster.tellPeers(leader.member, false)
-  const next = (): Replying | undefined => cluster.live.find(node => node !== leader && node.replica.role === 'leader' && node.replica.established)
+  const next = (): Replying | undefined =>
+    cluster.live.find(node => node !== leader && node.replica.role === 'leader' && node.replica.established)
   await cluster.until(() => next() !== undefined, 'another leads')
   return next()!
 }
@@ -40,7 +41,10 @@ t.test('the next leader takes the decision, and what the one before it could not
   const committed = await cluster.call(next, ask('commit', b))
   t.match(committed, { messages: [{ state: PendingStatus.delivered }] })
   await rejoin(cluster, leader)
-  t.match(late.map(question => cluster.answer(leader, question)), [{ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }])
+  t.match(late.map(question => cluster.answer(leader, question)), [
+    { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER },
+    { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+  ])
   t.same((await cluster.call(cluster.leader!, ask('roll-back', b))).messages, committed.messages)
   for (const node of cluster.live) t.same(values(node), ['shop/b'])
   await done(cluster)
@@ -61,7 +65,10 @@ t.test('a commit whose answer was lost is found by the next leader', async t => 
 t.test('the number of checks goes on with the next leader, until a message is in doubt', async t => {
   const { cluster, leader } = await setUp()
   const offset = await prepare(cluster, leader, 'shop/a')
-  t.match(await cluster.call(leader, poll), { errorCode: ErrorCode.NONE, messages: [{ offset, ownId: 'shop/a', attempts: 1 }] })
+  t.match(await cluster.call(leader, poll), {
+    errorCode: ErrorCode.NONE,
+    messages: [{ offset, ownId: 'shop/a', attempts: 1 }]
+  })
   await cluster.even()
   const waiting = cluster.ask(leader, { ...poll, group: 'bank' })
   const next = await replace(cluster, leader)
@@ -69,7 +76,11 @@ t.test('the number of checks goes on with the next leader, until a message is in
   const list = { kind: 'half-list', afterOffset: -1, limit: 10, inDoubtOnly: true }
   t.match(await cluster.call(next, list), { prepared: 1, inDoubt: 0, messages: [] })
   await cluster.run(1500)
-  t.match(await cluster.call(next, list), { prepared: 0, inDoubt: 1, messages: [{ offset, state: PendingStatus.inDoubt }] })
+  t.match(await cluster.call(next, list), {
+    prepared: 0,
+    inDoubt: 1,
+    messages: [{ offset, state: PendingStatus.inDoubt }]
+  })
   await rejoin(cluster, leader)
   t.match(cluster.answer(leader, waiting), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   t.match(await cluster.call(next, ask('commit', offset)), { messages: [{ state: PendingStatus.delivered }] })
@@ -114,8 +125,14 @@ t.test('a decision waits for a check that is being written, and stands', async t
   const check = cluster.ask(leader, poll)
   await cluster.until(() => cluster.answer(leader, check) !== undefined, 'it is checked')
   const decisions = [cluster.ask(leader, ask('roll-back', offset)), cluster.ask(leader, ask('commit', offset))]
-  await cluster.until(() => decisions.every(question => cluster.answer(leader, question) !== undefined), 'both are answered')
-  t.match(decisions.map(question => cluster.answer(leader, question)), [{ messages: [{ state: PendingStatus.rolledBack }] }, { messages: [{ state: PendingStatus.rolledBack }] }])
+  await cluster.until(
+    () => decisions.every(question => cluster.answer(leader, question) !== undefined),
+    'both are answered'
+  )
+  t.match(decisions.map(question => cluster.answer(leader, question)), [
+    { messages: [{ state: PendingStatus.rolledBack }] },
+    { messages: [{ state: PendingStatus.rolledBack }] }
+  ])
   t.same(values(leader), [])
   await done(cluster)
 })

@@ -6,15 +6,25 @@ import { recordsIn } from '../../broker/requests.ts'
 import { PartitionCluster, type PartitionClusterOptions, type Replying } from '../partition/replicated-kit.ts'
 
 export const later = (value: string, delayMs: number, ownId?: string): RecordInput => ({
-  value, headers: [{ key: 'ringmq-delay-ms', value: String(delayMs) }, ...ownId === undefined ? [] : [{ key: 'ringmq-delay-id', value: ownId }]]
+  value,
+  headers: [
+    { key: 'ringmq-delay-ms', value: String(delayMs) },
+    ...ownId === undefined ? [] : [{ key: 'ringmq-delay-id', value: ownId }]
+  ]
 })
 
-export async function setUp (options: PartitionClusterOptions = {}): Promise<{ cluster: PartitionCluster, leader: Replying }> {
+export async function setUp (
+  options: PartitionClusterOptions = {}
+): Promise<{ cluster: PartitionCluster, leader: Replying }> {
   const cluster = new PartitionCluster({ delays: true, ...options })
   return { cluster, leader: await cluster.elected() }
 }
 
-export const append = (...records: RecordInput[]): object => ({ kind: 'append', acks: -1, records: buildBatch({ records, timestamp: 1_700_000_000_000 }) })
+export const append = (...records: RecordInput[]): object => ({
+  kind: 'append',
+  acks: -1,
+  records: buildBatch({ records, timestamp: 1_700_000_000_000 })
+})
 
 /** @returns the offsets in their ids */
 export async function put (cluster: PartitionCluster, node: Replying, ...records: RecordInput[]): Promise<number[]> {
@@ -23,10 +33,17 @@ export async function put (cluster: PartitionCluster, node: Replying, ...records
   return records.map((_, i) => baseOffset + i)
 }
 
-export const ask = (action: PendingAsk['action'], offset: number, dueMs?: number): object => ({ kind: 'pending-ask', action, messages: [{ offset, ownId: null, dueMs }] })
+export const ask = (action: PendingAsk['action'], offset: number, dueMs?: number): object => ({
+  kind: 'pending-ask',
+  action,
+  messages: [{ offset, ownId: null, dueMs }]
+})
 
 /** The values of all messages in its log that consumers get, in their order. */
-export const values = (node: Replying): string[] => node.batches().filter(({ bytes }) => !isControl(bytes, 0)).flatMap(({ bytes }) => recordsIn(bytes).map(({ value }) => value))
+export const values = (node: Replying): string[] =>
+  node.batches().filter(({ bytes }) => !isControl(bytes, 0)).flatMap(({ bytes }) =>
+    recordsIn(bytes).map(({ value }) => value)
+  )
 
 export async function done (cluster: PartitionCluster): Promise<void> {
   if (cluster.crashes.length > 0) throw new Error(cluster.crashes.join('\n'))

@@ -13,7 +13,8 @@ t.test('a leader that does not know yet what was committed before refuses questi
   cluster.links.apart.add(leader.member)
   cluster.tellPeers(leader.member, false)
   cluster.links.lose = ({ kind }) => kind === 'append-entries'
-  const next = (): typeof leader | undefined => cluster.live.find(node => node !== leader && node.replica.role === 'leader')
+  const next = (): typeof leader | undefined =>
+    cluster.live.find(node => node !== leader && node.replica.role === 'leader')
   await cluster.until(() => next() !== undefined, 'another leads')
   const question = cluster.ask(next()!, ask('query', offset!))
   t.match(cluster.answer(next()!, question), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
@@ -38,7 +39,10 @@ t.test('who waits while the lead is handed over is told when that is over', asyn
   leader.tell({ kind: 'wheel-due', items: [0], nowMs: 0 })
   cluster.links.lose = () => false
   await cluster.until(() => cluster.answer(leader, question) !== undefined, 'it is answered')
-  await cluster.until(() => [one, other].some(node => node!.replica.role === 'leader' && node!.replica.established), 'another leads')
+  await cluster.until(
+    () => [one, other].some(node => node!.replica.role === 'leader' && node!.replica.established),
+    'another leads'
+  )
   t.match(cluster.answer(leader, question), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   await done(cluster)
 })

@@ -7,7 +7,9 @@ import { Site } from './model/site.ts'
 t.test('a file of rows that was read before the log was cut is not taken: bodies may stand elsewhere since', async t => {
   foldLimits.unsavedBytesMax = 0
   const site = new Site(Pending, 1)
-  const arrive = (): void => { while (site.bag.length > 0) site.receive(0) }
+  const arrive = (): void => {
+    while (site.bag.length > 0) site.receive(0)
+  }
   site.lead(1 as Term)
   site.commit(1)
   site.put('a', false)

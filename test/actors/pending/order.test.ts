@@ -9,8 +9,10 @@ t.setTimeout(300_000)
 
 /** More than the timing wheel hands out in one turn. */
 const count = 12_000
-const at = (value: number | string, dueMs: number): RecordInput =>
-  ({ value: String(value), headers: [{ key: 'ringmq-deliver-at', value: String(dueMs) }] })
+const at = (value: number | string, dueMs: number): RecordInput => ({
+  value: String(value),
+  headers: [{ key: 'ringmq-deliver-at', value: String(dueMs) }]
+})
 const dateOf = (cluster: PartitionCluster): number => Math.floor(cluster.scheduler.clock.wallMs()) + cluster.aheadMs
 const misplaced = (found: readonly string[]): number => found.filter((value, i) => value !== String(i)).length
 

@@ -6,7 +6,10 @@ import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { PartitionCluster, type Replying } from '../partition/replicated-kit.ts'
 
-const later = (value: string, delayMs: number): RecordInput => ({ value, headers: [{ key: 'ringmq-delay-ms', value: String(delayMs) }] })
+const later = (value: string, delayMs: number): RecordInput => ({
+  value,
+  headers: [{ key: 'ringmq-delay-ms', value: String(delayMs) }]
+})
 
 async function setUp (): Promise<{ cluster: PartitionCluster, leader: Replying }> {
   const cluster = new PartitionCluster({ delays: true })
@@ -15,12 +18,20 @@ async function setUp (): Promise<{ cluster: PartitionCluster, leader: Replying }
 
 /** @returns the offsets in their ids */
 async function put (cluster: PartitionCluster, node: Replying, ...records: RecordInput[]): Promise<number[]> {
-  const { errorCode, baseOffset } = await cluster.call(node, { kind: 'append', acks: -1, records: buildBatch({ records, timestamp: 1_700_000_000_000 }) })
+  const { errorCode, baseOffset } = await cluster.call(node, {
+    kind: 'append',
+    acks: -1,
+    records: buildBatch({ records, timestamp: 1_700_000_000_000 })
+  })
   if (errorCode !== 0) throw new Error(`error ${errorCode}`)
   return records.map((_, i) => baseOffset + i)
 }
 
-const ask = (action: PendingAsk['action'], offset: number, dueMs?: number): object => ({ kind: 'pending-ask', action, messages: [{ offset, ownId: null, dueMs }] })
+const ask = (action: PendingAsk['action'], offset: number, dueMs?: number): object => ({
+  kind: 'pending-ask',
+  action,
+  messages: [{ offset, ownId: null, dueMs }]
+})
 
 /** Batches that hold messages: each delivery is one here. */
 const delivered = (node: Replying): number => node.batches().filter(({ bytes }) => hiddenTypeOf(bytes, 0) === -1).length
@@ -52,8 +63,14 @@ t.test('who wants a message that somebody else changes gets it after that', asyn
   const questions = [cluster.ask(leader, ask('reschedule', offset!, dueMs))]
   await cluster.run(20)
   questions.push(cluster.ask(leader, ask('cancel', offset!)))
-  await cluster.until(() => questions.every(question => cluster.answer(leader, question) !== undefined), 'both are answered')
-  t.match(questions.map(question => cluster.answer(leader, question)), [{ messages: [{ state: PendingStatus.waiting, dueMs }] }, { messages: [{ state: PendingStatus.cancelled }] }])
+  await cluster.until(
+    () => questions.every(question => cluster.answer(leader, question) !== undefined),
+    'both are answered'
+  )
+  t.match(questions.map(question => cluster.answer(leader, question)), [
+    { messages: [{ state: PendingStatus.waiting, dueMs }] },
+    { messages: [{ state: PendingStatus.cancelled }] }
+  ])
   await done(cluster)
 })
 
@@ -61,7 +78,9 @@ t.test('a message that gets a time in the past is due now', async t => {
   const { cluster, leader } = await setUp()
   const [offset] = await put(cluster, leader, later('x', 10_000))
   const nowMs = cluster.scheduler.clock.wallMs()
-  const { messages: [message] } = await cluster.call(leader, ask('reschedule', offset!, 1)) as { messages: Array<{ dueMs: number }> }
+  const { messages: [message] } = await cluster.call(leader, ask('reschedule', offset!, 1)) as {
+    messages: Array<{ dueMs: number }>
+  }
   t.ok(message!.dueMs >= Math.floor(nowMs))
   await cluster.until(() => delivered(leader) === 1, 'it is delivered')
   await done(cluster)

@@ -56,7 +56,10 @@ t.test('who cannot read all that its log says of pending messages lets another l
   leader.start()
   await cluster.until(() => leader.isUp, 'it is back')
   cluster.links.apart.clear()
-  leader.tell({ kind: 'raft-in', message: { kind: 'timeout-now', from: leader.replica.leader, to: leader.member, term: leader.replica.term } })
+  leader.tell({
+    kind: 'raft-in',
+    message: { kind: 'timeout-now', from: leader.replica.leader, to: leader.member, term: leader.replica.term }
+  })
   await cluster.until(() => cluster.live.some(node => values(node).length === 1), 'it is delivered')
   t.not(cluster.leader, leader)
   await done(cluster)
@@ -86,7 +89,8 @@ t.test('a failed sync takes back what came last, and nothing that was pending be
   const [cancelled] = await put(cluster, leader, later('third', 9000))
   // The next sync fails, and takes the cancellation back: the message is pending again.
   let faults = 1
-  leader.disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') && faults-- > 0 ? 'EIO' : undefined
+  leader.disk.fault = (operation, path) =>
+    operation === 'sync' && path.endsWith('.log') && faults-- > 0 ? 'EIO' : undefined
   await cluster.call(leader, ask('cancel', cancelled! - 1))
   await cluster.until(() => leader.replica.term > 1, 'the sync has failed')
   await cluster.elected()

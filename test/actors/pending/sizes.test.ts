@@ -7,15 +7,28 @@ import { done, later, setUp } from './kit.ts'
 
 /** A small batch that unpacks to a large one. */
 function packed (records: readonly RecordInput[]): object {
-  return { kind: 'append', acks: -1, records: frameBatch({ records, attributes: Codec.gzip, timestamp: 1_700_000_000_000 }, compress(Codec.gzip, encodeRecords(records))) }
+  return {
+    kind: 'append',
+    acks: -1,
+    records: frameBatch(
+      { records, attributes: Codec.gzip, timestamp: 1_700_000_000_000 },
+      compress(Codec.gzip, encodeRecords(records))
+    )
+  }
 }
 
 t.test('a batch that would be too large for the links between brokers is refused', async t => {
   const { cluster, leader } = await setUp()
   const { logEndOffset } = leader.log
   const whole = 'x'.repeat(31 << 20)
-  t.match(await cluster.call(leader, packed([later(whole, 1000)])), { errorCode: ErrorCode.MESSAGE_TOO_LARGE }, 'a message')
-  t.match(await cluster.call(leader, packed([{ value: whole }, later('x', 1000)])), { errorCode: ErrorCode.MESSAGE_TOO_LARGE }, 'what is left of a batch without them')
+  t.match(
+    await cluster.call(leader, packed([later(whole, 1000)])),
+    { errorCode: ErrorCode.MESSAGE_TOO_LARGE },
+    'a message'
+  )
+  t.match(await cluster.call(leader, packed([{ value: whole }, later('x', 1000)])), {
+    errorCode: ErrorCode.MESSAGE_TOO_LARGE
+  }, 'what is left of a batch without them')
   t.equal(leader.log.logEndOffset, logEndOffset, 'nothing was written')
   t.match(await cluster.call(leader, packed([later('x'.repeat(1 << 20), 1000)])), { errorCode: ErrorCode.NONE })
   await done(cluster)

@@ -5,7 +5,8 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { setUp as setUpTransactions } from '../partition/transactions-kit.ts'
 import { append, ask, done, later, values } from './kit.ts'
 
-const setUp = async (initial = [1, 2, 3]): ReturnType<typeof setUpTransactions> => await setUpTransactions({ initial, delays: true })
+const setUp = async (initial = [1, 2, 3]): ReturnType<typeof setUpTransactions> =>
+  await setUpTransactions({ initial, delays: true })
 const list = { kind: 'pending-list', fromMs: 0, untilMs: -1, afterOffset: -1, limit: 10 }
 
 t.test('they come at the commit, or later, and never before', async t => {
@@ -34,7 +35,11 @@ t.test('those of a transaction that is aborted never come', async t => {
   t.match(await cluster.call(leader, append(later('x', 100, 'a'))), { errorCode: ErrorCode.DUPLICATE_RESOURCE })
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1, { isCommit: false })), ErrorCode.NONE)
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1, { producerId: 8 })), ErrorCode.NONE)
-  t.match(await cluster.call(leader, append(later('again', 100, 'a'))), { errorCode: ErrorCode.NONE }, 'its own id is free')
+  t.match(
+    await cluster.call(leader, append(later('again', 100, 'a'))),
+    { errorCode: ErrorCode.NONE },
+    'its own id is free'
+  )
   await cluster.run(5000)
   t.same(values(leader).sort(), ['again', 'comes'])
   t.match(await cluster.call(leader, ask('query', baseOffset)), { messages: [{ state: PendingStatus.unknown }] })

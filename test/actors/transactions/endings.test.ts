@@ -4,7 +4,8 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 import { parts, TransactionKit, written } from './transaction-kit.ts'
 
-const refusal = (...errorCodes: number[]): Omit<Reply, 'correlation'> => ({ kind: 'markers-written', errorCodes }) as Omit<Reply, 'correlation'>
+const refusal = (...errorCodes: number[]): Omit<Reply, 'correlation'> =>
+  ({ kind: 'markers-written', errorCodes }) as Omit<Reply, 'correlation'>
 const lost: Omit<Reply, 'correlation'> = { kind: 'undeliverable', reason: 'expired' } as Omit<Reply, 'correlation'>
 
 /** Ends a transaction of each producer within one turn. */
@@ -49,7 +50,8 @@ t.test('a participant that refuses is asked again after a pause, without end', t
 
 t.test('a topic that is gone has nothing to end', t => {
   const kit = new TransactionKit()
-  kit.participant = to => to.startsWith('gone') ? { kind: 'topic-unknown' } as Omit<Reply, 'correlation'> : written(to, [{} as never])
+  kit.participant = to =>
+    to.startsWith('gone') ? { kind: 'topic-unknown' } as Omit<Reply, 'correlation'> : written(to, [{} as never])
   const producer = kit.begin()
   kit.join(producer, { topics: [...parts('a', 0), ...parts('gone', 0, 1)] })
   kit.end(producer)

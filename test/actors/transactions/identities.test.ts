@@ -1,6 +1,13 @@
 /** Who comes after whom: each row of the table in `identities.ts`, and used-up epochs. */
 import t from 'tap'
-import { end, epochMax, initialize, type Owners, type Previous, standingOf } from '../../../src/actors/transactions/identities.ts'
+import {
+  end,
+  epochMax,
+  initialize,
+  type Owners,
+  type Previous,
+  standingOf
+} from '../../../src/actors/transactions/identities.ts'
 
 const previous: Previous = { producerId: 5, epoch: 3, by: 'asked', isCommit: true }
 const owners: Owners = { identity: { producerId: 5, epoch: 4 }, previous }
@@ -25,7 +32,11 @@ t.test('who asks for an identity', t => {
   t.same(initialize('nobody', owners, epochMax), { next: identity(5), previous: null })
   t.same(initialize('present', owners, epochMax), { next: identity(5), previous: identity(4) })
   t.same(initialize('previous', owners, epochMax), { next: identity(4), previous: identity(3) })
-  t.same(initialize('nobody', { identity: null, previous: null }, epochMax), { next: null, previous: null }, 'a new id, or one without epochs')
+  t.same(
+    initialize('nobody', { identity: null, previous: null }, epochMax),
+    { next: null, previous: null },
+    'a new id, or one without epochs'
+  )
   t.end()
 })
 
@@ -42,6 +53,10 @@ t.test('clients get epochs up to 2 here, and markers may have 3', t => {
   t.same(end('never', identity(2), null, 2), { markerEpoch: 3, next: null, previous: null })
   t.same(initialize('present', { identity: identity(2), previous }, 2), { next: null, previous: identity(2) })
   t.same(initialize('nobody', { identity: identity(2), previous }, 2), { next: null, previous: null })
-  t.same(initialize('previous', { identity: null, previous }, 2), { next: null, previous: identity(3) }, 'it keeps its place while a new producer id is got')
+  t.same(
+    initialize('previous', { identity: null, previous }, 2),
+    { next: null, previous: identity(3) },
+    'it keeps its place while a new producer id is got'
+  )
   t.end()
 })

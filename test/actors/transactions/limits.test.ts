@@ -3,7 +3,13 @@ import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
-const { NONE, COORDINATOR_NOT_AVAILABLE, INVALID_PRODUCER_ID_MAPPING, TRANSACTION_ABORTABLE, TRANSACTIONAL_ID_NOT_FOUND } = ErrorCode
+const {
+  NONE,
+  COORDINATOR_NOT_AVAILABLE,
+  INVALID_PRODUCER_ID_MAPPING,
+  TRANSACTION_ABORTABLE,
+  TRANSACTIONAL_ID_NOT_FOUND
+} = ErrorCode
 const dayMs = 24 * 60 * 60_000
 
 t.test('so many requests may wait', t => {
@@ -33,10 +39,16 @@ t.test('participants of a transaction, and of all together', t => {
   kit.advance(2000)
   t.equal(join(), NONE)
   kit.commits = false
-  const joining = [[1], [2, 3], [2]].map(partitions => kit.sendJoin(two, { transactionalId: 'u', topics: parts('a', ...partitions) }))
+  const joining = [[1], [2, 3], [2]].map(partitions =>
+    kit.sendJoin(two, { transactionalId: 'u', topics: parts('a', ...partitions) })
+  )
   kit.commits = true
   kit.commitAll()
-  t.same(joining.map(correlation => kit.answer('transaction-joined', correlation).errorCode), [NONE, TRANSACTION_ABORTABLE, NONE], 'what is under way counts')
+  t.same(joining.map(correlation => kit.answer('transaction-joined', correlation).errorCode), [
+    NONE,
+    TRANSACTION_ABORTABLE,
+    NONE
+  ], 'what is under way counts')
   t.end()
 })
 
@@ -68,7 +80,12 @@ t.test('a full coordinator lets go of the id that has been idle longest, unless 
   const late = kit.sendInit({ transactionalId: 'b' })
   kit.commits = true
   kit.commitAll()
-  t.same(asking.map(correlation => kit.answer('producer-ready', correlation).errorCode), [NONE, NONE, COORDINATOR_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE])
+  t.same(asking.map(correlation => kit.answer('producer-ready', correlation).errorCode), [
+    NONE,
+    NONE,
+    COORDINATOR_NOT_AVAILABLE,
+    COORDINATOR_NOT_AVAILABLE
+  ])
   t.match(kit.answer('producer-ready', late), { errorCode: COORDINATOR_NOT_AVAILABLE }, 'it is gone when it comes')
   t.same([...kit.log.table.rows.keys()], ['a', 'd', 'e'])
   t.end()
@@ -128,14 +145,28 @@ t.test('what operators are told', t => {
   kit.join(t2, { transactionalId: 't2' })
   kit.participant = undefined
   kit.end(t2, { transactionalId: 't2', isCommit: false })
-  const { transactions } = kit.answer('transactions-described', kit.send({ kind: 'describe-transactions', transactionalIds: ['t1', 't2', 'nobody'] }))
+  const { transactions } = kit.answer(
+    'transactions-described',
+    kit.send({ kind: 'describe-transactions', transactionalIds: ['t1', 't2', 'nobody'] })
+  )
   t.match(transactions, [
-    { ...t1, transactionalId: 't1', errorCode: NONE, state: 'Ongoing', timeoutMs: 60_000, startedAt: 1e12 + 1000, topics: parts('a', 0, 1) },
+    {
+      ...t1,
+      transactionalId: 't1',
+      errorCode: NONE,
+      state: 'Ongoing',
+      timeoutMs: 60_000,
+      startedAt: 1e12 + 1000,
+      topics: parts('a', 0, 1)
+    },
     { ...t2, transactionalId: 't2', errorCode: NONE, state: 'PrepareAbort', topics: parts('a', 0) },
     { transactionalId: 'nobody', errorCode: TRANSACTIONAL_ID_NOT_FOUND, producerId: -1, topics: [] }
   ])
   const listed = (filter: { states?: string[], producerIds?: number[], openForMs?: number }): string[] =>
-    kit.answer('transactions-listed', kit.send({ kind: 'list-transactions', states: [], producerIds: [], openForMs: -1, ...filter })).transactions.map(({ transactionalId }) => transactionalId)
+    kit.answer(
+      'transactions-listed',
+      kit.send({ kind: 'list-transactions', states: [], producerIds: [], openForMs: -1, ...filter })
+    ).transactions.map(({ transactionalId }) => transactionalId)
   t.same(listed({}), ['t1', 't2'])
   t.same(listed({ states: ['PrepareAbort', 'Empty'] }), ['t2'])
   t.same(listed({ producerIds: [t1.producerId] }), ['t1'])
@@ -149,7 +180,10 @@ t.test('a participant asks how a transaction has ended, and waits for no other r
   const kit = new TransactionKit()
   const first = kit.begin()
   const outcome = (producer: { producerId: number, epoch: number }): unknown => {
-    const { kind, correlation, ...rest } = kit.answer('outcome-known', kit.send({ kind: 'find-outcome', producerId: producer.producerId, epoch: producer.epoch }))
+    const { kind, correlation, ...rest } = kit.answer(
+      'outcome-known',
+      kit.send({ kind: 'find-outcome', producerId: producer.producerId, epoch: producer.epoch })
+    )
     return rest
   }
   const unknown = { errorCode: NONE, outcome: 'unknown', number: 0, markerEpoch: -1 }

@@ -67,7 +67,10 @@ t.test('the coordinator is deposed when half of the participants have their mark
   kit.reply(kit.questions[0]!)
   const old = kit.questions[0]!
   kit.takeOver()
-  t.same(kit.questions.map(({ to, markers }) => [to, markers[0]!.number, markers[0]!.coordinatorTerm]), [['a-0', 1, 2], ['a-1', 1, 2]], 'all are sent again')
+  t.same(kit.questions.map(({ to, markers }) => [to, markers[0]!.number, markers[0]!.coordinatorTerm]), [
+    ['a-0', 1, 2],
+    ['a-1', 1, 2]
+  ], 'all are sent again')
   kit.reply(old)
   t.equal(kit.state(), 'PrepareCommit', 'answers to its predecessor say nothing')
   for (const question of kit.questions) kit.reply(question)

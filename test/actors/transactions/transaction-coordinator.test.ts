@@ -4,9 +4,23 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
-const { NONE, CONCURRENT_TRANSACTIONS, COORDINATOR_NOT_AVAILABLE, INVALID_PRODUCER_ID_MAPPING, INVALID_REQUEST, INVALID_TRANSACTION_TIMEOUT, INVALID_TXN_STATE, NETWORK_EXCEPTION, PRODUCER_FENCED, TRANSACTION_ABORTABLE } = ErrorCode
+const {
+  NONE,
+  CONCURRENT_TRANSACTIONS,
+  COORDINATOR_NOT_AVAILABLE,
+  INVALID_PRODUCER_ID_MAPPING,
+  INVALID_REQUEST,
+  INVALID_TRANSACTION_TIMEOUT,
+  INVALID_TXN_STATE,
+  NETWORK_EXCEPTION,
+  PRODUCER_FENCED,
+  TRANSACTION_ABORTABLE
+} = ErrorCode
 const next = ({ producerId, epoch }: Identity): Identity => ({ producerId, epoch: epoch + 1 })
-const told = (identity: Identity, errorCode: number = NONE): Identity & { errorCode: number } => ({ errorCode, ...identity })
+const told = (identity: Identity, errorCode: number = NONE): Identity & { errorCode: number } => ({
+  errorCode,
+  ...identity
+})
 const refused = (errorCode: number): Identity & { errorCode: number } => ({ errorCode, producerId: -1, epoch: -1 })
 
 t.test('transactions of a producer that keeps its epoch', t => {
@@ -108,7 +122,11 @@ t.test('a producer that recovers from an error names its identity, and gets the 
   const first = kit.begin()
   t.same(kit.init(first), told(next(first)))
   t.same(kit.init(first), told(next(first)), 'an answer was lost')
-  t.same(kit.end(first, { isCommit: false }), refused(PRODUCER_FENCED), 'no end of a transaction has made it the previous one')
+  t.same(
+    kit.end(first, { isCommit: false }),
+    refused(PRODUCER_FENCED),
+    'no end of a transaction has made it the previous one'
+  )
   const second = next(first)
   kit.join(second)
   t.same(kit.init(first), told(second))
@@ -158,7 +176,9 @@ t.test('the next transaction, and the next identity, wait until all participants
     t.ok(joining.every(correlation => kit.waits(correlation)))
     kit.participant = () => ({ kind: 'markers-written', errorCodes: [0] } as never)
     kit.reply(kit.questions[0]!)
-    for (const correlation of joining) t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE, number: 2 })
+    for (const correlation of joining) {
+      t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE, number: 2 })
+    }
     t.match(kit.answer('producer-ready', asking), told(next(second)), 'after those that came before it')
   }
   t.end()
@@ -179,7 +199,11 @@ t.test('whoever waits too long is told so, and the next one has its turn', t => 
   t.match(kit.answer('transaction-joined', joining), { errorCode: CONCURRENT_TRANSACTIONS })
   kit.advance(1500)
   t.match(kit.answer('producer-ready', asking), refused(CONCURRENT_TRANSACTIONS))
-  t.match(kit.answer('transaction-joined', question), { errorCode: NONE, missing: parts('b', 0) }, 'it does not need the markers')
+  t.match(
+    kit.answer('transaction-joined', question),
+    { errorCode: NONE, missing: parts('b', 0) },
+    'it does not need the markers'
+  )
   kit.reply(kit.questions[0]!)
   t.same(kit.init(first), told(next(first)))
   t.end()
@@ -198,10 +222,16 @@ t.test('partitions join a transaction without waiting for one another', t => {
   kit.commitOne()
   t.notOk(kit.waits(joining[0]!))
   t.ok(kit.waits(joining[1]!))
-  t.match(kit.answer('transaction-joined', kit.sendJoin(producer, { adds: false })), { errorCode: NONE, number: 1 }, 'a participant is one whatever is under way')
+  t.match(
+    kit.answer('transaction-joined', kit.sendJoin(producer, { adds: false })),
+    { errorCode: NONE, number: 1 },
+    'a participant is one whatever is under way'
+  )
   kit.commits = true
   kit.commitAll()
-  for (const correlation of [...joining, asking]) t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE, number: 1 })
+  for (const correlation of [...joining, asking]) {
+    t.match(kit.answer('transaction-joined', correlation), { errorCode: NONE, number: 1 })
+  }
   t.match(kit.answer('transaction-decided', ending), told(producer))
   t.match(kit.answer('transaction-joined', late), { errorCode: NONE, number: 2 })
   t.same(kit.sent.length, 3)
@@ -217,9 +247,17 @@ t.test('a partition that is no participant is told so when that is certain', t =
   t.ok(kit.waits(asking))
   kit.commits = true
   kit.commitAll()
-  t.match(kit.answer('transaction-joined', asking), { errorCode: NONE, number: 1, missing: [...parts('a', 2), ...parts('b', 0)] })
+  t.match(kit.answer('transaction-joined', asking), {
+    errorCode: NONE,
+    number: 1,
+    missing: [...parts('a', 2), ...parts('b', 0)]
+  })
   kit.end(producer)
-  t.match(kit.answer('transaction-joined', kit.sendJoin(producer, { adds: false })), { missing: parts('a', 0) }, 'a late batch of a transaction that has ended')
+  t.match(
+    kit.answer('transaction-joined', kit.sendJoin(producer, { adds: false })),
+    { missing: parts('a', 0) },
+    'a late batch of a transaction that has ended'
+  )
   t.end()
 })
 
@@ -228,7 +266,12 @@ t.test('a deposed coordinator that does not know it refuses nobody for good', t 
   const first = kit.begin()
   kit.init(first)
   kit.commits = false
-  const asking = [kit.sendJoin({ ...first, producerId: 7 }), kit.sendEnd(first), kit.sendJoin(first), kit.sendInit({ transactionalId: 'u', producerId: 5, epoch: 0 })]
+  const asking = [
+    kit.sendJoin({ ...first, producerId: 7 }),
+    kit.sendEnd(first),
+    kit.sendJoin(first),
+    kit.sendInit({ transactionalId: 'u', producerId: 5, epoch: 0 })
+  ]
   kit.takeOver()
   for (const correlation of asking) t.ok(kit.isSentOn(correlation))
   t.end()
@@ -242,13 +285,19 @@ t.test('an id that nobody has, and another producer id', t => {
   t.match(producer, { errorCode: NONE, epoch: 0 }, 'it was forgotten: it gets a new one')
   t.same(kit.init({ producerId: 5, epoch: 3 }), refused(INVALID_PRODUCER_ID_MAPPING))
   t.equal(kit.join({ producerId: 0, epoch: 0 }), INVALID_PRODUCER_ID_MAPPING)
-  t.match(kit.init({ producerId: 0, epoch: 0 }), { errorCode: NONE, producerId: producer.producerId, epoch: 1 }, 'a client says 0 and 0 where it has none')
+  t.match(
+    kit.init({ producerId: 0, epoch: 0 }),
+    { errorCode: NONE, producerId: producer.producerId, epoch: 1 },
+    'a client says 0 and 0 where it has none'
+  )
   t.end()
 })
 
 t.test('requests that make no sense', t => {
   const kit = new TransactionKit()
-  for (const timeoutMs of [0, -1, 15 * 60_000 + 1, NaN]) t.same(kit.init({ timeoutMs }), refused(INVALID_TRANSACTION_TIMEOUT))
+  for (const timeoutMs of [0, -1, 15 * 60_000 + 1, NaN]) {
+    t.same(kit.init({ timeoutMs }), refused(INVALID_TRANSACTION_TIMEOUT))
+  }
   t.same(kit.init({ timeoutMs: 15 * 60_000 }).errorCode, NONE)
   for (const transactionalId of ['', 'x'.repeat(1025)]) t.same(kit.init({ transactionalId }), refused(INVALID_REQUEST))
   t.end()
@@ -291,7 +340,12 @@ t.test('used-up epochs: a new producer id follows, and repetitions are known', t
     t.same(kit.init(producer), answer)
     producer = { producerId: answer.producerId, epoch: answer.epoch }
   }
-  t.same(kit.sent, ['1 commit 100/1', '2 commit 100/2', '3 commit 100/3', '4 commit 101/1', '5 commit 101/2', '6 commit 101/3'].map(marker => `a-0 ${marker}`))
+  t.same(
+    kit.sent,
+    ['1 commit 100/1', '2 commit 100/2', '3 commit 100/3', '4 commit 101/1', '5 commit 101/2', '6 commit 101/3'].map(
+      marker => `a-0 ${marker}`
+    )
+  )
   t.end()
 })
 

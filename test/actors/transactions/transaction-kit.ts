@@ -3,9 +3,19 @@
  * asks participants and the controller is answered as the test says.
  */
 import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
-import { TransactionCoordinator, type TransactionCoordinatorOptions } from '../../../src/actors/transactions/transaction-coordinator.ts'
+import {
+  TransactionCoordinator,
+  type TransactionCoordinatorOptions
+} from '../../../src/actors/transactions/transaction-coordinator.ts'
 import type {
-  EndTransaction, InitProducer, JoinTransaction, TransactionMarker, TransactionMessage, TransactionReply, TransactionRequest, WriteMarkers
+  EndTransaction,
+  InitProducer,
+  JoinTransaction,
+  TransactionMarker,
+  TransactionMessage,
+  TransactionReply,
+  TransactionRequest,
+  WriteMarkers
 } from '../../../src/actors/transactions/messages.ts'
 import type { Identity, Participants, TransactionEntry } from '../../../src/actors/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../../src/actors/transactions/transaction-table.ts'
@@ -22,7 +32,11 @@ type ReplyOf<K extends TransactionReply['kind']> = Extract<TransactionReply, { k
 export type Coordinators = Partial<Pick<TransactionCoordinatorOptions, 'config' | 'limits'>>
 
 /** A question to a participant that is not answered yet. */
-export interface MarkerQuestion { readonly correlation: number, readonly to: string, readonly markers: readonly TransactionMarker[] }
+export interface MarkerQuestion {
+  readonly correlation: number
+  readonly to: string
+  readonly markers: readonly TransactionMarker[]
+}
 
 export class TransactionKit {
   readonly log = new TestLog<TransactionEntry, TransactionTable>(() => new TransactionTable())
@@ -70,31 +84,56 @@ export class TransactionKit {
         this.timers.set(++this.#timerId, { dueMs: this.now + delayMs, message })
         return this.#timerId
       },
-      tick: () => { throw new Error('the coordinator has no pace') },
-      cancel: timer => { this.timers.delete(timer) },
-      turnEnd: () => { this.#isTurnEndAsked = true },
-      effect: () => { throw new Error('the coordinator has no effects') }
+      tick: () => {
+        throw new Error('the coordinator has no pace')
+      },
+      cancel: timer => {
+        this.timers.delete(timer)
+      },
+      turnEnd: () => {
+        this.#isTurnEndAsked = true
+      },
+      effect: () => {
+        throw new Error('the coordinator has no effects')
+      }
     }
     this.#lead()
   }
 
   #lead (): void {
     const wallMs = (now: number): number => 1e12 + now
-    this.coordinator = new TransactionCoordinator({ ...this.#options, table: this.log.table, decisions: this.log, term: ++this.term, controller, network, wallMs })
+    this.coordinator = new TransactionCoordinator({
+      ...this.#options,
+      table: this.log.table,
+      decisions: this.log,
+      term: ++this.term,
+      controller,
+      network,
+      wallMs
+    })
     this.coordinator.led(this.outbox, this.now)
     this.#goOn()
   }
 
   #answerController (correlation: number): void {
     const errorCode = this.hasController ? 0 : 15
-    this.#replies.push({ kind: 'producer-id-allocated', correlation, errorCode, producerId: this.hasController ? this.nextProducerId++ : -1 } as Reply)
+    this.#replies.push(
+      {
+        kind: 'producer-id-allocated',
+        correlation,
+        errorCode,
+        producerId: this.hasController ? this.nextProducerId++ : -1
+      } as Reply
+    )
   }
 
   #askParticipant (correlation: number, { place, question }: AskLeader): void {
     const { topicId, partition } = place as { topicId: TopicId, partition: number }
     const { markers } = question as WriteMarkers
     const to = `${topicId}-${partition}`
-    for (const { number, isCommit, producerId, epoch } of markers) this.sent.push(`${to} ${number} ${isCommit ? 'commit' : 'abort'} ${producerId}/${epoch}`)
+    for (const { number, isCommit, producerId, epoch } of markers) {
+      this.sent.push(`${to} ${number} ${isCommit ? 'commit' : 'abort'} ${producerId}/${epoch}`)
+    }
     if (this.participant === undefined) this.questions.push({ correlation, to, markers })
     else this.#replies.push({ ...this.participant(to, markers), correlation })
   }
@@ -132,10 +171,14 @@ export class TransactionKit {
     return answer as ReplyOf<K>
   }
 
-  waits (correlation: number): boolean { return !this.answers.has(correlation) }
+  waits (correlation: number): boolean {
+    return !this.answers.has(correlation)
+  }
 
   /** The request went to a coordinator that could not answer it. */
-  isSentOn (correlation: number): boolean { return (this.answers.get(correlation)?.kind as string) === 'undeliverable' }
+  isSentOn (correlation: number): boolean {
+    return (this.answers.get(correlation)?.kind as string) === 'undeliverable'
+  }
 
   /** Answers a question to a participant. */
   reply ({ correlation, markers }: MarkerQuestion, reply: Omit<Reply, 'correlation'> = written('', markers)): void {
@@ -174,7 +217,8 @@ export class TransactionKit {
   advance (ms: number): void {
     const end = this.now + ms
     for (let fired = 0; fired < 100_000; fired++) {
-      const next = [...this.timers].filter(([, { dueMs }]) => dueMs <= end).toSorted(([, a], [, b]) => a.dueMs - b.dueMs)[0]
+      const next =
+        [...this.timers].filter(([, { dueMs }]) => dueMs <= end).toSorted(([, a], [, b]) => a.dueMs - b.dueMs)[0]
       if (next === undefined) break
       this.timers.delete(next[0])
       this.now = Math.max(this.now, next[1].dueMs)
@@ -186,7 +230,15 @@ export class TransactionKit {
   // ---- as a producer
 
   sendInit (fields: Partial<Fields<InitProducer>> = {}): number {
-    return this.send({ kind: 'init-producer', transactionalId: 't', producerId: -1, epoch: -1, connection: 0, timeoutMs: 60_000, ...fields })
+    return this.send({
+      kind: 'init-producer',
+      transactionalId: 't',
+      producerId: -1,
+      epoch: -1,
+      connection: 0,
+      timeoutMs: 60_000,
+      ...fields
+    })
   }
 
   init (fields: Partial<Fields<InitProducer>> = {}): Identity & { errorCode: number } {
@@ -202,7 +254,17 @@ export class TransactionKit {
   }
 
   sendJoin ({ producerId, epoch }: Identity, fields: Partial<Fields<JoinTransaction>> = {}): number {
-    return this.send({ kind: 'join-transaction', transactionalId: 't', producerId, epoch, connection: 0, topics: parts('a', 0), adds: true, waitMs: 4000, ...fields })
+    return this.send({
+      kind: 'join-transaction',
+      transactionalId: 't',
+      producerId,
+      epoch,
+      connection: 0,
+      topics: parts('a', 0),
+      adds: true,
+      waitMs: 4000,
+      ...fields
+    })
   }
 
   join (identity: Identity, fields: Partial<Fields<JoinTransaction>> = {}): number {
@@ -210,7 +272,16 @@ export class TransactionKit {
   }
 
   sendEnd ({ producerId, epoch }: Identity, fields: Partial<Fields<EndTransaction>> = {}): number {
-    return this.send({ kind: 'end-transaction', transactionalId: 't', producerId, epoch, connection: 0, isCommit: true, raisesEpoch: false, ...fields })
+    return this.send({
+      kind: 'end-transaction',
+      transactionalId: 't',
+      producerId,
+      epoch,
+      connection: 0,
+      isCommit: true,
+      raisesEpoch: false,
+      ...fields
+    })
   }
 
   end (identity: Identity, fields: Partial<Fields<EndTransaction>> = {}): Identity & { errorCode: number } {
@@ -219,7 +290,10 @@ export class TransactionKit {
   }
 
   state (transactionalId = 't'): string {
-    return this.answer('transactions-described', this.send({ kind: 'describe-transactions', transactionalIds: [transactionalId] })).transactions[0]!.state
+    return this.answer(
+      'transactions-described',
+      this.send({ kind: 'describe-transactions', transactionalIds: [transactionalId] })
+    ).transactions[0]!.state
   }
 }
 

@@ -31,7 +31,10 @@ class Shard {
   readonly cluster = new Cluster<State>({
     state: () => new LogEntries<TransactionEntry, TransactionTable>(new TransactionTable()),
     actor: ({ replica, state, node, config }) => {
-      node.system.start(othersId, async () => ({ receive: (message, out) => this.#answer(message as Request, out) })).catch(error => { node.crashes.push(error) })
+      node.system.start(othersId, async () => ({ receive: (message, out) => this.#answer(message as Request, out) }))
+        .catch(error => {
+          node.crashes.push(error)
+        })
       return new CoordinatorShard({
         replica,
         entries: state,
@@ -39,7 +42,13 @@ class Shard {
         partition: 0 as PartitionIndex,
         controller: controllerId,
         coordinate: (host, inheritedAtMs) => new TransactionCoordinator({
-          inheritedAtMs, table: host.machine, decisions: host, term: replica.term, controller: othersId, network: othersId, wallMs: now => 1e12 + now
+          inheritedAtMs,
+          table: host.machine,
+          decisions: host,
+          term: replica.term,
+          controller: othersId,
+          network: othersId,
+          wallMs: now => 1e12 + now
         }),
         takes: isTransactionMessage,
         needsNoLog: () => false,
@@ -52,10 +61,17 @@ class Shard {
   /** As the controller, and as the leaders of all participants. */
   #answer (request: Request, out: Outbox): void {
     const { correlation, kind, replyTo } = request
-    if (kind === 'allocate-producer-id') out.tell(replyTo, { kind: 'producer-id-allocated', correlation, errorCode: 0, producerId: this.#producerId++ } as Message)
+    if (kind === 'allocate-producer-id') {
+      out.tell(
+        replyTo,
+        { kind: 'producer-id-allocated', correlation, errorCode: 0, producerId: this.#producerId++ } as Message
+      )
+    }
     if (kind !== 'ask-leader' || !this.reaches) return
     const { markers } = (request as AskLeader).question as WriteMarkers
-    for (const { number, isCommit, coordinatorTerm } of markers) this.markers.push(`${number} ${isCommit ? 'commit' : 'abort'} in term ${coordinatorTerm}`)
+    for (const { number, isCommit, coordinatorTerm } of markers) {
+      this.markers.push(`${number} ${isCommit ? 'commit' : 'abort'} in term ${coordinatorTerm}`)
+    }
     out.tell(replyTo, { kind: 'markers-written', correlation, errorCodes: markers.map(() => 0) } as Message)
   }
 
@@ -76,7 +92,10 @@ class Shard {
     for (let i = 0; i < 100; i++) {
       const node = await this.cluster.elected()
       const correlation = this.ask(node, message)
-      await this.cluster.until(() => this.answer(node, correlation) !== undefined, `an answer to ${JSON.stringify(message)}`)
+      await this.cluster.until(
+        () => this.answer(node, correlation) !== undefined,
+        `an answer to ${JSON.stringify(message)}`
+      )
       const answer = this.answer(node, correlation)
       if (answer.kind !== 'undeliverable') return answer
     }
@@ -102,7 +121,10 @@ t.test('a coordinator is cut off, and its successor ends what it has decided', a
   cluster.links.apart.add(first.member)
   const late = [shard.ask(first, init), shard.ask(first, { ...end, producerId: 5, epoch })]
   shard.reaches = true
-  await cluster.until(() => cluster.live.some(node => node !== first && node.replica.role === 'leader' && node.replica.established), 'another leader')
+  await cluster.until(
+    () => cluster.live.some(node => node !== first && node.replica.role === 'leader' && node.replica.established),
+    'another leader'
+  )
   t.match(await shard.call({ ...join, producerId, epoch }), { errorCode: 0, number: 2 })
   t.same(shard.markers, [`1 commit in term ${cluster.leader!.replica.term}`])
   t.match(await shard.call({ ...end, producerId, epoch, isCommit: false }), { errorCode: 0 })
@@ -110,7 +132,10 @@ t.test('a coordinator is cut off, and its successor ends what it has decided', a
   await cluster.run(15_000)
   await cluster.even()
   t.same([...late, waiting].map(correlation => shard.answer(first, correlation).kind), Array(3).fill('undeliverable'))
-  t.equal(new Set(cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex'))).size, 1)
+  t.equal(
+    new Set(cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex'))).size,
+    1
+  )
   t.equal(cluster.live[0]!.state.machine.rows.get('t')!.phase, 'ended')
   t.same(cluster.crashes, [])
   await cluster.close()

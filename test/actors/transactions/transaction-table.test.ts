@@ -13,12 +13,42 @@ const history: readonly TransactionEntry[] = [
   { kind: 'producer', id: 't', ...one, previous: null, timeoutMs: 60_000, at: 1 },
   { kind: 'joined', id: 't', number: 1, topics: parts('a', 0), at: 2 },
   { kind: 'joined', id: 't', number: 1, topics: [...parts('a', 0, 1), ...parts('b', 7)], at: 3 },
-  { kind: 'ending', id: 't', number: 1, isCommit: true, cause: 'asked', markerEpoch: 1, next: two, previous: one, at: 4 },
+  {
+    kind: 'ending',
+    id: 't',
+    number: 1,
+    isCommit: true,
+    cause: 'asked',
+    markerEpoch: 1,
+    next: two,
+    previous: one,
+    at: 4
+  },
   { kind: 'ended', id: 't', number: 1, at: 5 },
   { kind: 'joined', id: 't', number: 2, topics: parts('a', 0), at: 6 },
-  { kind: 'ending', id: 't', number: 2, isCommit: false, cause: 'timeout', markerEpoch: 2, next: null, previous: two, at: 7 },
+  {
+    kind: 'ending',
+    id: 't',
+    number: 2,
+    isCommit: false,
+    cause: 'timeout',
+    markerEpoch: 2,
+    next: null,
+    previous: two,
+    at: 7
+  },
   { kind: 'producer', id: 't', ...three, previous: two, timeoutMs: 5000, at: 8 },
-  { kind: 'ending', id: 't', number: 3, isCommit: false, cause: 'asked', markerEpoch: 1, next: { producerId: 9, epoch: 1 }, previous: three, at: 9 }
+  {
+    kind: 'ending',
+    id: 't',
+    number: 3,
+    isCommit: false,
+    cause: 'asked',
+    markerEpoch: 1,
+    next: { producerId: 9, epoch: 1 },
+    previous: three,
+    at: 9
+  }
 ]
 
 function tableOf (entries: readonly TransactionEntry[]): TransactionTable {
@@ -33,9 +63,23 @@ const phases = (entries: readonly TransactionEntry[]): string[] => entries.map((
 })
 
 t.test('a transaction goes from phase to phase', t => {
-  t.same(phases(history), ['none 0 0', 'open 1 1', 'open 1 3', 'ending 1 3', 'ended 1 0', 'open 2 1', 'ending 2 1', 'none 2 0', 'ended 3 0'])
+  t.same(phases(history), [
+    'none 0 0',
+    'open 1 1',
+    'open 1 3',
+    'ending 1 3',
+    'ended 1 0',
+    'open 2 1',
+    'ending 2 1',
+    'none 2 0',
+    'ended 3 0'
+  ])
   const row = tableOf(history.slice(0, 8)).rows.get('t')!
-  t.match(row, { identity: three, previous: { ...two, by: 'timeout', isCommit: false }, timeoutMs: 5000, writer: two }, 'why an identity is the previous one stays known')
+  t.match(
+    row,
+    { identity: three, previous: { ...two, by: 'timeout', isCommit: false }, timeoutMs: 5000, writer: two },
+    'why an identity is the previous one stays known'
+  )
   t.end()
 })
 
@@ -44,7 +88,9 @@ t.test('an entry that comes twice, or late, changes nothing', t => {
     const table = tableOf(history.slice(0, end))
     const before = encode(table.snapshot())
     // An identity is named by who decides at the time: only the last one can come again.
-    for (const entry of history.slice(0, end)) if (entry.kind !== 'producer' || entry === history[end - 1]) table.apply(entry)
+    for (const entry of history.slice(0, end)) {
+      if (entry.kind !== 'producer' || entry === history[end - 1]) table.apply(entry)
+    }
     t.same(encode(table.snapshot()), before, `after ${end}`)
   }
   t.end()

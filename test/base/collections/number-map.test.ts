@@ -8,21 +8,24 @@ const keys = fc.oneof(fc.nat(40), fc.nat(20).map(key => 2 ** 52 + key), fc.nat(2
 
 t.test('any changes leave what a Map has', async t => {
   const steps = fc.array(fc.record({ key: keys, deletes: fc.boolean() }), { maxLength: 300 })
-  fc.assert(fc.property(steps, steps => {
-    const map = new NumberMap<number>()
-    const plain = new Map<number, number>()
-    for (const [value, { key, deletes }] of steps.entries()) {
-      if (deletes) assert.equal(map.delete(key), plain.delete(key))
-      else {
-        map.set(key, value)
-        plain.set(key, value)
+  fc.assert(
+    fc.property(steps, steps => {
+      const map = new NumberMap<number>()
+      const plain = new Map<number, number>()
+      for (const [value, { key, deletes }] of steps.entries()) {
+        if (deletes) assert.equal(map.delete(key), plain.delete(key))
+        else {
+          map.set(key, value)
+          plain.set(key, value)
+        }
+        assert.equal(map.get(key), plain.get(key))
+        assert.equal(map.size, plain.size)
       }
-      assert.equal(map.get(key), plain.get(key))
-      assert.equal(map.size, plain.size)
-    }
-    for (const [key, value] of plain) assert.equal(map.get(key), value)
-    assert.deepEqual(map.values().sort(), [...plain.values()].sort())
-  }), { numRuns: 300 })
+      for (const [key, value] of plain) assert.equal(map.get(key), value)
+      assert.deepEqual(map.values().sort(), [...plain.values()].sort())
+    }),
+    { numRuns: 300 }
+  )
   t.pass()
 })
 

@@ -6,7 +6,16 @@ import t from 'tap'
 import { pageWithTable } from '../../../scripts/configuration-table.ts'
 import { loadClientConfig } from '../../../src/base/config/client-config.ts'
 import { isClientFile } from '../../../src/base/config/config-file.ts'
-import { brokerConfig, ConfigError, loadConfig, optionWarnings, settingFlag, settingNames, settings, settingVariable } from '../../../src/base/config/config.ts'
+import {
+  brokerConfig,
+  ConfigError,
+  loadConfig,
+  optionWarnings,
+  settingFlag,
+  settingNames,
+  settings,
+  settingVariable
+} from '../../../src/base/config/config.ts'
 import { systemLimits } from '../../../src/runtime/system-options.ts'
 
 const file = (text: string): { text: string, name: string } => ({ text, name: 'broker.yaml' })
@@ -24,19 +33,35 @@ function problemsOf (run: () => unknown): readonly string[] {
 
 t.test('defaults', async t => {
   const { config, given } = loadConfig({})
-  t.match(config, { nodeId: 'broker-1', bindAddr: '127.0.0.1', bindPort: 9092, dataDir: './data', logFlush: 'always', raftRttMs: 50, raftHeartbeatRtt: 2, raftElectionRtt: 10 })
+  t.match(config, {
+    nodeId: 'broker-1',
+    bindAddr: '127.0.0.1',
+    bindPort: 9092,
+    dataDir: './data',
+    logFlush: 'always',
+    raftRttMs: 50,
+    raftHeartbeatRtt: 2,
+    raftElectionRtt: 10
+  })
   t.equal(given.size, 0)
   t.same(brokerConfig(), config)
 })
 
 t.test('flag over environment over file over default', async t => {
   const environment = { RINGMQ_BIND_PORT: '2', RINGMQ_LOG_FLUSH: 'os', PATH: '/bin' }
-  const sources = { file: file('bind_port: 1\nlog: {flush: interval}\nthreads: 3\n'), environment, flags: { bindPort: '3' } }
+  const sources = {
+    file: file('bind_port: 1\nlog: {flush: interval}\nthreads: 3\n'),
+    environment,
+    flags: { bindPort: '3' }
+  }
   const { config, given } = loadConfig(sources)
   t.equal(config.bindPort, 3)
   t.equal(config.logFlush, 'os')
   t.equal(config.threads, 3)
-  t.same([...given], [['bindPort', '--bind-port'], ['logFlush', 'environment RINGMQ_LOG_FLUSH'], ['threads', 'broker.yaml:3']])
+  t.same(
+    [...given],
+    [['bindPort', '--bind-port'], ['logFlush', 'environment RINGMQ_LOG_FLUSH'], ['threads', 'broker.yaml:3']]
+  )
 })
 
 t.test('a configuration as the original documents it is accepted', async t => {
@@ -83,35 +108,71 @@ logging:
   compress: true
 `)
   })
-  t.match(config, { raftRttMs: 200, connectionIdleTimeoutMs: 300_000, performanceWriteCacheBytes: 33_554_432, deduplicationTtlMs: 86_400_000, loggingMaxBytes: 1e8, loggingMaxAgeMs: 30 * 86_400_000 })
+  t.match(config, {
+    raftRttMs: 200,
+    connectionIdleTimeoutMs: 300_000,
+    performanceWriteCacheBytes: 33_554_432,
+    deduplicationTtlMs: 86_400_000,
+    loggingMaxBytes: 1e8,
+    loggingMaxAgeMs: 30 * 86_400_000
+  })
 })
 
 t.test('an unknown key names the nearest known one', async t => {
-  t.same(problemsOf(() => loadConfig({ file: file('raft:\n  rtt_milisecond: 3\n') })), ['raft.rtt_milisecond: unknown key in broker.yaml:2; did you mean raft.rtt_millisecond?'])
-  t.same(problemsOf(() => loadConfig({ file: file('port: 1\nqqqqqqqqqqq: 1') })), ['port: unknown key in broker.yaml:1; did you mean bind_port?', 'qqqqqqqqqqq: unknown key in broker.yaml:2'])
+  t.same(problemsOf(() => loadConfig({ file: file('raft:\n  rtt_milisecond: 3\n') })), [
+    'raft.rtt_milisecond: unknown key in broker.yaml:2; did you mean raft.rtt_millisecond?'
+  ])
+  t.same(problemsOf(() => loadConfig({ file: file('port: 1\nqqqqqqqqqqq: 1') })), [
+    'port: unknown key in broker.yaml:1; did you mean bind_port?',
+    'qqqqqqqqqqq: unknown key in broker.yaml:2'
+  ])
   t.same(problemsOf(() => brokerConfig({ bindPrt: 1 } as object)), ['bindPrt: unknown option; did you mean bindPort?'])
 })
 
 t.test('an unknown variable is a warning: it may belong to something else', async t => {
-  const { warnings, given } = loadConfig({ environment: { RINGMQ_DATADIR: 'x', RINGMQ_BROKER: 'h:1', RINGMQ_THREADS: '1', OTHER: 'x' } })
+  const { warnings, given } = loadConfig({
+    environment: { RINGMQ_DATADIR: 'x', RINGMQ_BROKER: 'h:1', RINGMQ_THREADS: '1', OTHER: 'x' }
+  })
   t.same(warnings, ['RINGMQ_DATADIR: unknown environment variable, ignored; did you mean RINGMQ_DATA_DIR?'])
   t.same([...given.keys()], ['threads'])
 })
 
 t.test('text in a file stays as it is written', async t => {
-  const { config } = loadConfig({ file: file('cluster_name: 1.10\nrack: 001\nnode_id: 0x10\nlogging: {file: 1e3}\nbind_port: 0x10\n') })
+  const { config } = loadConfig({
+    file: file('cluster_name: 1.10\nrack: 001\nnode_id: 0x10\nlogging: {file: 1e3}\nbind_port: 0x10\n')
+  })
   t.match(config, { clusterName: '1.10', rack: '001', nodeId: '0x10', loggingFile: '1e3', bindPort: 16 })
-  t.equal(loadConfig({ file: file('{"rack": 12345678901234567890, "node_id": true}') }).config.rack, '12345678901234567890')
+  t.equal(
+    loadConfig({ file: file('{"rack": 12345678901234567890, "node_id": true}') }).config.rack,
+    '12345678901234567890'
+  )
   t.equal(loadClientConfig({}, file('command: {topic: 007}')).topic, '007')
 })
 
 t.test('an advertised address is one that clients can use', async t => {
-  for (const host of ['broker-1.example.net', '10.0.0.5', 'under_score', 'fe80::1%eth0', '::1', '']) t.equal(loadConfig({ flags: { advertisedAddr: host } }).config.advertisedAddr, host)
-  t.equal(loadConfig({ flags: { advertisedAddr: '[::1]', bindAddr: '[::]' } }).config.advertisedAddr, '::1')
-  for (const host of ['PLAINTEXT://localhost:9092', 'PLAINTEXT://localhost', 'localhost:9092', '[::1]:9092', '0.0.0.0', '::', '[::]', 'a b', 'a,b', 'a/b']) {
-    t.match(problemsOf(() => loadConfig({ flags: { advertisedAddr: host } })), [/^--advertised-addr: .* without port \(advertised_port has it\) and without PLAINTEXT:/], host)
+  for (const host of ['broker-1.example.net', '10.0.0.5', 'under_score', 'fe80::1%eth0', '::1', '']) {
+    t.equal(loadConfig({ flags: { advertisedAddr: host } }).config.advertisedAddr, host)
   }
-  t.match(problemsOf(() => loadConfig({ flags: { advertisedRaftAddr: '0.0.0.0:7000' } })), [/^--advertised-raft-addr: .* not 0\.0\.0\.0/])
+  t.equal(loadConfig({ flags: { advertisedAddr: '[::1]', bindAddr: '[::]' } }).config.advertisedAddr, '::1')
+  for (const host of [
+    'PLAINTEXT://localhost:9092',
+    'PLAINTEXT://localhost',
+    'localhost:9092',
+    '[::1]:9092',
+    '0.0.0.0',
+    '::',
+    '[::]',
+    'a b',
+    'a,b',
+    'a/b'
+  ]) {
+    t.match(problemsOf(() => loadConfig({ flags: { advertisedAddr: host } })), [
+      /^--advertised-addr: .* without port \(advertised_port has it\) and without PLAINTEXT:/
+    ], host)
+  }
+  t.match(problemsOf(() => loadConfig({ flags: { advertisedRaftAddr: '0.0.0.0:7000' } })), [
+    /^--advertised-raft-addr: .* not 0\.0\.0\.0/
+  ])
   t.equal(loadConfig({ flags: { advertisedRaftAddr: 'h:7000' } }).config.advertisedRaftAddr, 'h:7000')
   t.match(problemsOf(() => loadConfig({ flags: { bindAddr: '127.0.0.1:9092' } })), [/^--bind-addr: .* without port/])
 })
@@ -120,24 +181,42 @@ t.test('empty variables', async t => {
   const { config, warnings } = loadConfig({ environment: { RINGMQ_BIND_ADDR: '', RINGMQ_LOG_DIR: '' } })
   t.equal(config.bindAddr, '0.0.0.0')
   t.match(warnings, [/^RINGMQ_BIND_ADDR: empty, so the broker listens on all networks/])
-  t.match(problemsOf(() => loadConfig({ environment: { RINGMQ_DATA_DIR: '' } })), [/^RINGMQ_DATA_DIR: "" is not allowed/])
+  t.match(problemsOf(() => loadConfig({ environment: { RINGMQ_DATA_DIR: '' } })), [
+    /^RINGMQ_DATA_DIR: "" is not allowed/
+  ])
 })
 
 t.test('a home folder that nobody expands is told', async t => {
-  t.match(loadConfig({ file: file('log.retention_ms: 7') }).warnings, [/^log.retention_ms .*: 7 means milliseconds.*write 7d$/])
-  t.match(loadConfig({ flags: { logRetentionMs: '6M' } }), { config: { logRetentionMs: 360_000 }, warnings: [/^--log-retention-ms: 6M means minutes/] })
+  t.match(loadConfig({ file: file('log.retention_ms: 7') }).warnings, [
+    /^log.retention_ms .*: 7 means milliseconds.*write 7d$/
+  ])
+  t.match(loadConfig({ flags: { logRetentionMs: '6M' } }), {
+    config: { logRetentionMs: 360_000 },
+    warnings: [/^--log-retention-ms: 6M means minutes/]
+  })
   t.same(loadConfig({ flags: { dataDir: 'data~' } }).warnings, [])
 })
 
 t.test('variables of a Kubernetes service named ringmq are no settings', async t => {
-  const environment = { RINGMQ_SERVICE_HOST: '10.0.0.1', RINGMQ_SERVICE_PORT_KAFKA: '9092', RINGMQ_PORT: 'tcp://10.0.0.1:9092', RINGMQ_PORT_9092_TCP_ADDR: '10.0.0.1' }
+  const environment = {
+    RINGMQ_SERVICE_HOST: '10.0.0.1',
+    RINGMQ_SERVICE_PORT_KAFKA: '9092',
+    RINGMQ_PORT: 'tcp://10.0.0.1:9092',
+    RINGMQ_PORT_9092_TCP_ADDR: '10.0.0.1'
+  }
   t.same(loadConfig({ environment }).config, brokerConfig())
   t.same(loadConfig({ environment }).warnings, [])
   t.equal(loadConfig({ environment: { RINGMQ_PORT: '9092' } }).warnings.length, 1)
 })
 
 t.test('every wrong value is named with where it came from and what is allowed', async t => {
-  const problems = problemsOf(() => loadConfig({ file: file('bind_port: 70000\nlog.segment_bytes: big\n'), environment: { RINGMQ_AUTO_CREATE_TOPICS: 'maybe' }, flags: { logFlush: 'never' } }))
+  const problems = problemsOf(() =>
+    loadConfig({
+      file: file('bind_port: 70000\nlog.segment_bytes: big\n'),
+      environment: { RINGMQ_AUTO_CREATE_TOPICS: 'maybe' },
+      flags: { logFlush: 'never' }
+    })
+  )
   t.same(problems, [
     'bind_port: 70000 (from broker.yaml:1) is not allowed; allowed: a whole number from 0 to 65535',
     'RINGMQ_AUTO_CREATE_TOPICS: "maybe" is not allowed; allowed: true or false',
@@ -146,8 +225,13 @@ t.test('every wrong value is named with where it came from and what is allowed',
   ])
   t.match(problemsOf(() => loadConfig({ flags: { raftElectionRtt: 2 } })), [/more than raft.heartbeat_rtt/])
   t.match(problemsOf(() => loadConfig({ file: file('a: [') })), [/not readable as YAML/])
-  t.match(problemsOf(() => loadConfig({ file: file('node_id:\u00a0a\nbind_port: 1') })), [/not readable as YAML.*non-breaking spaces/])
-  t.equal(loadConfig({ environment: { RINGMQ_LOG_FLUSH: 'os ', RINGMQ_AUTO_CREATE_TOPICS: ' no\r' } }).config.logFlush, 'os')
+  t.match(problemsOf(() => loadConfig({ file: file('node_id:\u00a0a\nbind_port: 1') })), [
+    /not readable as YAML.*non-breaking spaces/
+  ])
+  t.equal(
+    loadConfig({ environment: { RINGMQ_LOG_FLUSH: 'os ', RINGMQ_AUTO_CREATE_TOPICS: ' no\r' } }).config.logFlush,
+    'os'
+  )
   t.match(problemsOf(() => loadConfig({ file: file('- 1') })), [/must hold keys and values/])
 })
 
@@ -158,12 +242,16 @@ t.test('the largest request that can be allowed crosses between threads, with so
 })
 
 t.test('-1 and unlimited lift a limit', async t => {
-  for (const value of [-1, '-1', 'unlimited']) t.equal(loadConfig({ flags: { logRetentionMs: value } }).config.logRetentionMs, -1)
+  for (const value of [-1, '-1', 'unlimited']) {
+    t.equal(loadConfig({ flags: { logRetentionMs: value } }).config.logRetentionMs, -1)
+  }
   t.equal(problemsOf(() => loadConfig({ flags: { logRetentionMs: -2 } })).length, 1)
 })
 
 t.test('inside a program numbers count in the unit of the name, so a checked configuration passes unchanged', async t => {
-  const { config } = loadConfig({ file: file('logging: {max_size: 5, max_age: 2}\ndeduplication_ttl: 1\nlog.retention_ms: -1\n') })
+  const { config } = loadConfig({
+    file: file('logging: {max_size: 5, max_age: 2}\ndeduplication_ttl: 1\nlog.retention_ms: -1\n')
+  })
   t.same(brokerConfig(config), config)
   t.equal(brokerConfig({ loggingMaxBytes: 5000 }).loggingMaxBytes, 5000)
 })
@@ -202,12 +290,30 @@ t.test('client configuration', async t => {
   t.ok(isClientFile(file(text)))
   t.notOk(isClientFile(file('bind_port: 1')))
   const config = loadClientConfig({ topic: 'other', count: undefined }, file(text))
-  t.match(config, { brokerAddrs: ['localhost:9092', 'localhost:9093'], timeoutMs: 10_000, commandType: 'produce', topic: 'other', partition: 0, count: 5, offset: '0' })
+  t.match(config, {
+    brokerAddrs: ['localhost:9092', 'localhost:9093'],
+    timeoutMs: 10_000,
+    commandType: 'produce',
+    topic: 'other',
+    partition: 0,
+    count: 5,
+    offset: '0'
+  })
   t.match(loadClientConfig({}, undefined), { brokerAddrs: ['127.0.0.1:9092'], partition: -1, count: -1 })
   t.match(problemsOf(() => loadClientConfig({ partition: 'x' }, undefined)), [/^--partition: "x" is not allowed/])
-  for (const brokerAddrs of ['a b', 'h:99999', 'h:0', '::1']) t.match(problemsOf(() => loadClientConfig({ brokerAddrs }, undefined)), [/^--broker: ".*" is not allowed/], brokerAddrs)
-  for (const brokerAddrs of ['h, [::1],[::1]:65535', ['h ', '[::1]', '[::1]:65535']]) t.same(loadClientConfig({ brokerAddrs }, undefined).brokerAddrs, ['h', '[::1]', '[::1]:65535'])
-  t.match(problemsOf(() => loadClientConfig({}, file('command: {type: send}'))), [/allowed: one of create-topic, .*, or empty$/])
+  for (const brokerAddrs of ['a b', 'h:99999', 'h:0', '::1']) {
+    t.match(
+      problemsOf(() => loadClientConfig({ brokerAddrs }, undefined)),
+      [/^--broker: ".*" is not allowed/],
+      brokerAddrs
+    )
+  }
+  for (const brokerAddrs of ['h, [::1],[::1]:65535', ['h ', '[::1]', '[::1]:65535']]) {
+    t.same(loadClientConfig({ brokerAddrs }, undefined).brokerAddrs, ['h', '[::1]', '[::1]:65535'])
+  }
+  t.match(problemsOf(() => loadClientConfig({}, file('command: {type: send}'))), [
+    /allowed: one of create-topic, .*, or empty$/
+  ])
   t.match(problemsOf(() => loadClientConfig({}, file('command: {topik: x}'))), [/did you mean command.topic\?/])
   const environment = { RINGMQ_BROKER: 'a:1,b' }
   t.same(loadClientConfig({}, file(text), environment).brokerAddrs, ['a:1', 'b'])

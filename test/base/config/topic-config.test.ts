@@ -1,6 +1,12 @@
 /** The settings of topics: which there are, and how their values are read. What Kafka says was asked of Kafka 4.3.1. */
 import t from 'tap'
-import { canonicalValue, readTopicSetting, topicNameProblem, topicSetting, topicSettings } from '../../../src/base/config/topic-config.ts'
+import {
+  canonicalValue,
+  readTopicSetting,
+  topicNameProblem,
+  topicSetting,
+  topicSettings
+} from '../../../src/base/config/topic-config.ts'
 
 const longMax = '9223372036854775807'
 
@@ -42,31 +48,86 @@ const kafkaDefaults: Readonly<Record<string, string>> = {
   'unclean.leader.election.enable': 'false'
 }
 
-t.test('every setting of Kafka is known, and takes Kafka\'s default', t => {
-  t.strictSame(topicSettings.map(({ name }) => name).filter(name => !name.startsWith('ringmq.')).toSorted(), Object.keys(kafkaDefaults).toSorted())
-  for (const [name, value] of Object.entries(kafkaDefaults)) t.strictSame(readTopicSetting(name, value), { value }, name)
-  for (const { name, fallback } of topicSettings) if (typeof fallback === 'string') t.strictSame(readTopicSetting(name, fallback), { value: fallback }, `${name}: its own default`)
+t.test("every setting of Kafka is known, and takes Kafka's default", t => {
+  t.strictSame(
+    topicSettings.map(({ name }) => name).filter(name => !name.startsWith('ringmq.')).toSorted(),
+    Object.keys(kafkaDefaults).toSorted()
+  )
+  for (const [name, value] of Object.entries(kafkaDefaults)) {
+    t.strictSame(readTopicSetting(name, value), { value }, name)
+  }
+  for (const { name, fallback } of topicSettings) {
+    if (typeof fallback === 'string') {
+      t.strictSame(readTopicSetting(name, fallback), { value: fallback }, `${name}: its own default`)
+    }
+  }
   t.end()
 })
 
 t.test('values are read as Kafka reads them', t => {
   const taken: Array<[name: string, text: string, value: string]> = [
-    ['retention.ms', longMax, longMax], ['retention.ms', ' 5 ', '5'], ['retention.ms', '\t5\n', '5'], ['retention.ms', '+5', '5'], ['retention.ms', '007', '7'], ['retention.ms', '-0', '0'],
-    ['retention.ms', `${'0'.repeat(1000)}1`, '1'], ['retention.bytes', '-5', '-5'], ['max.message.bytes', '0', '0'],
-    ['preallocate', ' FALSE ', 'false'], ['remote.log.copy.disable', 'True', 'true'], ['compression.type', ' producer ', 'producer'], ['compression.type', 'zstd', 'zstd'],
-    ['cleanup.policy', '', ''], ['cleanup.policy', 'delete, delete', 'delete'], ['min.cleanable.dirty.ratio', ' .5f ', '0.5'],
-    ['ringmq.delay', 'True', 'true'], ['ringmq.delay.max', '315360000000', '315360000000'],
-    ['leader.replication.throttled.replicas', '*', '*'], ['leader.replication.throttled.replicas', '0:1, 1:1', '0:1,1:1']
+    ['retention.ms', longMax, longMax],
+    ['retention.ms', ' 5 ', '5'],
+    ['retention.ms', '\t5\n', '5'],
+    ['retention.ms', '+5', '5'],
+    ['retention.ms', '007', '7'],
+    ['retention.ms', '-0', '0'],
+    ['retention.ms', `${'0'.repeat(1000)}1`, '1'],
+    ['retention.bytes', '-5', '-5'],
+    ['max.message.bytes', '0', '0'],
+    ['preallocate', ' FALSE ', 'false'],
+    ['remote.log.copy.disable', 'True', 'true'],
+    ['compression.type', ' producer ', 'producer'],
+    ['compression.type', 'zstd', 'zstd'],
+    ['cleanup.policy', '', ''],
+    ['cleanup.policy', 'delete, delete', 'delete'],
+    ['min.cleanable.dirty.ratio', ' .5f ', '0.5'],
+    ['ringmq.delay', 'True', 'true'],
+    ['ringmq.delay.max', '315360000000', '315360000000'],
+    ['leader.replication.throttled.replicas', '*', '*'],
+    ['leader.replication.throttled.replicas', '0:1, 1:1', '0:1,1:1']
   ]
-  for (const [name, text, value] of taken) t.strictSame(readTopicSetting(name, text), { value }, `${name}=${JSON.stringify(text.slice(-20))}`)
+  for (const [name, text, value] of taken) {
+    t.strictSame(readTopicSetting(name, text), { value }, `${name}=${JSON.stringify(text.slice(-20))}`)
+  }
   const refused: Array<[name: string, ...texts: string[]]> = [
-    ['retention.ms', '', ' ', '0x10', '1e9', '5.0', '9223372036854775808', '-2', '1_000', '5L', '\u00a05', '--5', '- 5', '9'.repeat(100_000)],
-    ['segment.bytes', '2147483648', '1'], ['max.message.bytes', '-1'], ['segment.ms', '0'], ['min.insync.replicas', '0'],
-    ['preallocate', 'yes', '', 'true'], ['compression.type', 'Producer', 'none', 'uncompressed'], ['message.timestamp.type', 'createtime', 'LogAppendTime'],
-    ['cleanup.policy', 'DELETE', 'compact', 'compact,delete', 'delete,', ','], ['min.cleanable.dirty.ratio', '1.5', '', '-1', 'x'],
-    ['leader.replication.throttled.replicas', 'x', '0:1,'], ['unclean.leader.election.enable', 'true'], ['remote.storage.enable', 'true'],
-    ['ringmq.delay', '1'], ['ringmq.delay.max', '0', '315360000001'], ['ringmq.pending.max', '0', '10000001'],
-    ['compression.lz4.level', '18'], ['', 'x'], [' retention.ms', '5'], ['retention.hours', '5'], ['__proto__', '5'], ['constructor', '5']
+    [
+      'retention.ms',
+      '',
+      ' ',
+      '0x10',
+      '1e9',
+      '5.0',
+      '9223372036854775808',
+      '-2',
+      '1_000',
+      '5L',
+      '\u00a05',
+      '--5',
+      '- 5',
+      '9'.repeat(100_000)
+    ],
+    ['segment.bytes', '2147483648', '1'],
+    ['max.message.bytes', '-1'],
+    ['segment.ms', '0'],
+    ['min.insync.replicas', '0'],
+    ['preallocate', 'yes', '', 'true'],
+    ['compression.type', 'Producer', 'none', 'uncompressed'],
+    ['message.timestamp.type', 'createtime', 'LogAppendTime'],
+    ['cleanup.policy', 'DELETE', 'compact', 'compact,delete', 'delete,', ','],
+    ['min.cleanable.dirty.ratio', '1.5', '', '-1', 'x'],
+    ['leader.replication.throttled.replicas', 'x', '0:1,'],
+    ['unclean.leader.election.enable', 'true'],
+    ['remote.storage.enable', 'true'],
+    ['ringmq.delay', '1'],
+    ['ringmq.delay.max', '0', '315360000001'],
+    ['ringmq.pending.max', '0', '10000001'],
+    ['compression.lz4.level', '18'],
+    ['', 'x'],
+    [' retention.ms', '5'],
+    ['retention.hours', '5'],
+    ['__proto__', '5'],
+    ['constructor', '5']
   ]
   for (const [name, ...texts] of refused) {
     for (const text of texts) {
@@ -82,7 +143,14 @@ t.test('values are read as Kafka reads them', t => {
 
 t.test('clients are told numbers as earlier versions understood them', t => {
   const told = (name: string, stored: string): string => canonicalValue(topicSetting(name)!, stored)
-  t.strictSame(['0x10', '1e6', '5.0', '', ' 7 ', longMax].map(stored => told('retention.ms', stored)), ['16', '1000000', '5', '0', '7', longMax])
+  t.strictSame(['0x10', '1e6', '5.0', '', ' 7 ', longMax].map(stored => told('retention.ms', stored)), [
+    '16',
+    '1000000',
+    '5',
+    '0',
+    '7',
+    longMax
+  ])
   t.equal(told('ringmq.flush', 'os'), 'os')
   t.end()
 })

@@ -4,9 +4,19 @@ import { slotCount, slotCounts, slotOf, slotPartition, withSlots } from '../../.
 
 t.test('slots of message groups: other programs compute the same', async t => {
   // The lowest 12 bits of murmur2 with the Java client's seed: 21 is a vector of Kafka's own tests (-973932308), as are the others.
-  t.same(['21', 'foobar', 'a-little-bit-long-string', 'a-little-bit-longer-string', 'lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8'].map(slotOf),
-    [-973932308, -790332482, -985981536, -1486304829, -58897971].map(hash => hash & 4095))
-  for (const name of ['Zoë', '注文-17', '🛒', 'half \ud83d', 'long '.repeat(60), '注'.repeat(300)]) t.equal(slotOf(name), murmur2(new TextEncoder().encode(name)) & 4095, name)
+  t.same(
+    [
+      '21',
+      'foobar',
+      'a-little-bit-long-string',
+      'a-little-bit-longer-string',
+      'lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8'
+    ].map(slotOf),
+    [-973932308, -790332482, -985981536, -1486304829, -58897971].map(hash => hash & 4095)
+  )
+  for (const name of ['Zoë', '注文-17', '🛒', 'half \ud83d', 'long '.repeat(60), '注'.repeat(300)]) {
+    t.equal(slotOf(name), murmur2(new TextEncoder().encode(name)) & 4095, name)
+  }
 })
 
 t.test('a slot keeps its first partition', async t => {

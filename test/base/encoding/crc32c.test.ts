@@ -7,6 +7,12 @@ t.test('the implementation without native code gives the same checksums', async 
   t.equal(portable(Buffer.from('123456789'), 0), 0xe3069283, 'the check value of CRC-32C')
   const chance = seededChance(1)
   const bytes = Uint8Array.from({ length: 300 }, () => chance.uint32())
-  const parts = Array.from(bytes, (_, length) => ({ part: bytes.subarray(length % 5, length), previous: chance.uint32() }))
-  t.same(parts.map(({ part, previous }) => portable(part, previous)), parts.map(({ part, previous }) => crc32c(part, previous)))
+  const parts = Array.from(bytes, (_, length) => ({
+    part: bytes.subarray(length % 5, length),
+    previous: chance.uint32()
+  }))
+  t.same(
+    parts.map(({ part, previous }) => portable(part, previous)),
+    parts.map(({ part, previous }) => crc32c(part, previous))
+  )
 })

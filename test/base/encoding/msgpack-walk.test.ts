@@ -8,19 +8,36 @@ const values = fc.letrec(tie => ({
   value: fc.oneof(
     { maxDepth: 6 },
     fc.constantFrom(null, true, false, '', 0, -1, 2 ** 32, -(2 ** 31), 2 ** 40, 0.5, -(2 ** 40)),
-    fc.integer(), fc.maxSafeInteger(), fc.double({ noNaN: true }).map(value => value + 0), fc.string(), fc.string({ unit: 'binary', maxLength: 400 }), fc.uint8Array({ maxLength: 400 }),
+    fc.integer(),
+    fc.maxSafeInteger(),
+    fc.double({ noNaN: true }).map(value => value + 0),
+    fc.string(),
+    fc.string({ unit: 'binary', maxLength: 400 }),
+    fc.uint8Array({ maxLength: 400 }),
     // Six levels of them at full size would never end.
     fc.array(tie('value'), { maxLength: 20, size: 'small' }),
-    fc.dictionary(fc.string().filter(key => key !== '__proto__'), tie('value'), { maxKeys: 20, size: 'small', noNullPrototype: true })
+    fc.dictionary(fc.string().filter(key => key !== '__proto__'), tie('value'), {
+      maxKeys: 20,
+      size: 'small',
+      noNullPrototype: true
+    })
   )
 })).value
 
 t.test('whatever was encoded is whole, and nothing less or more of it is', async t => {
-  t.doesNotThrow(() => fc.assert(fc.property(values, value => {
-    const bytes = encode(value)
-    for (let size = 0; size < bytes.length; size += 1 + (size >> 4)) if (isWholeMessagePack(bytes.subarray(0, size))) return false
-    return isWholeMessagePack(bytes) && !isWholeMessagePack(Uint8Array.of(...bytes, 0xc0)) && isDeepStrictEqual(decodeForeign(bytes), value)
-  }), { numRuns: 300 }))
+  t.doesNotThrow(() =>
+    fc.assert(
+      fc.property(values, value => {
+        const bytes = encode(value)
+        for (let size = 0; size < bytes.length; size += 1 + (size >> 4)) {
+          if (isWholeMessagePack(bytes.subarray(0, size))) return false
+        }
+        return isWholeMessagePack(bytes) && !isWholeMessagePack(Uint8Array.of(...bytes, 0xc0)) &&
+          isDeepStrictEqual(decodeForeign(bytes), value)
+      }),
+      { numRuns: 300 }
+    )
+  )
 })
 
 t.test('every format, at the begin and the end of its sizes', async t => {
@@ -31,7 +48,18 @@ t.test('every format, at the begin and the end of its sizes', async t => {
       t.notOk(isWholeMessagePack(encode(value).subarray(0, -1)))
     }
   }
-  const whole = [[0xcf, ...Array(8).fill(1)], [0xd3, ...Array(8).fill(1)], [0xd4, 0, 1], [0xd8, 0, ...Array(16).fill(1)], [0xc7, 2, 5, 1, 1], [0xc8, 0, 1, 5, 1], [0xc9, 0, 0, 0, 1, 5, 1], [0xca, 1, 1, 1, 1], [0xff], [0x7f]]
+  const whole = [
+    [0xcf, ...Array(8).fill(1)],
+    [0xd3, ...Array(8).fill(1)],
+    [0xd4, 0, 1],
+    [0xd8, 0, ...Array(16).fill(1)],
+    [0xc7, 2, 5, 1, 1],
+    [0xc8, 0, 1, 5, 1],
+    [0xc9, 0, 0, 0, 1, 5, 1],
+    [0xca, 1, 1, 1, 1],
+    [0xff],
+    [0x7f]
+  ]
   for (const bytes of whole) {
     t.ok(isWholeMessagePack(Uint8Array.from(bytes)), Buffer.from(bytes).toString('hex'))
     t.notOk(isWholeMessagePack(Uint8Array.from(bytes.slice(0, -1))))
@@ -39,7 +67,28 @@ t.test('every format, at the begin and the end of its sizes', async t => {
 })
 
 t.test('what lies about its size is refused before anything is made of it', async t => {
-  const lies = ['', 'c1', 'ddffffffff', 'dfffffffff', 'dcffff', 'deffff', 'dbffffffff', 'c6ffffffff', 'c9ffffffff05', '91', '8101', '92c0', 'dd7fffffffdd7fffffff', 'dc0010dc0010c0', 'dd', 'dc00', 'd9', 'da00', 'c7', 'd8']
+  const lies = [
+    '',
+    'c1',
+    'ddffffffff',
+    'dfffffffff',
+    'dcffff',
+    'deffff',
+    'dbffffffff',
+    'c6ffffffff',
+    'c9ffffffff05',
+    '91',
+    '8101',
+    '92c0',
+    'dd7fffffffdd7fffffff',
+    'dc0010dc0010c0',
+    'dd',
+    'dc00',
+    'd9',
+    'da00',
+    'c7',
+    'd8'
+  ]
   for (const hex of lies) {
     const bytes = Buffer.from(hex, 'hex')
     t.notOk(isWholeMessagePack(bytes), hex)
@@ -66,8 +115,13 @@ t.test('whole, but nothing that can be decoded', async t => {
 })
 
 t.test('any bytes', async t => {
-  t.doesNotThrow(() => fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), bytes => {
-    const value = decodeForeign(bytes)
-    return isWholeMessagePack(bytes) || value === undefined
-  }), { numRuns: 5000 }))
+  t.doesNotThrow(() =>
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 60 }), bytes => {
+        const value = decodeForeign(bytes)
+        return isWholeMessagePack(bytes) || value === undefined
+      }),
+      { numRuns: 5000 }
+    )
+  )
 })

@@ -1,4 +1,14 @@
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, renameSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
@@ -8,7 +18,8 @@ import { loggerOptions, openLog, silentLogger } from '../../../src/base/logging/
 import { until } from '../../until.ts'
 
 const options = { maxBytes: 1000, maxBackups: 2, maxAgeMs: 0, compress: false }
-const linesOf = (path: string): Array<Record<string, unknown>> => readFileSync(path, 'utf8').trim().split('\n').map(line => JSON.parse(line))
+const linesOf = (path: string): Array<Record<string, unknown>> =>
+  readFileSync(path, 'utf8').trim().split('\n').map(line => JSON.parse(line))
 
 t.test('lines are JSON with their level, time, fields and message', async t => {
   const path = join(t.testdir(), 'logs', 'ringmq.log')
@@ -60,7 +71,13 @@ t.test('a log that cannot be written is named at start', async t => {
   const dir = t.testdir({ file: '' })
   const open = (path: string) => (): unknown => openLog({ level: 'info', file: { ...options, path } })
   t.throws(open(join(dir, 'file', 'ringmq.log')), { message: /^cannot write the log \S+ringmq\.log: (EEXIST|ENOTDIR)/ })
-  if (process.platform === 'linux') t.throws(open('/proc/ringmq/logs/ringmq.log'), { message: /^cannot write the log \S+ringmq\.log: ENOENT/ }, 'at once')
+  if (process.platform === 'linux') {
+    t.throws(
+      open('/proc/ringmq/logs/ringmq.log'),
+      { message: /^cannot write the log \S+ringmq\.log: ENOENT/ },
+      'at once'
+    )
+  }
 })
 
 t.test('where lines go', async t => {
@@ -79,7 +96,10 @@ t.test('a full file is set aside, and every thread opens the new one', async t =
       reopened.push(who)
       if (new Set(reopened).size === 2) resolve()
     }
-    const stops = [watchLogFile({ ...options, path }, true, note('keeper')), watchLogFile({ ...options, path }, false, note('other'))]
+    const stops = [
+      watchLogFile({ ...options, path }, true, note('keeper')),
+      watchLogFile({ ...options, path }, false, note('other'))
+    ]
     t.teardown(() => Promise.all(stops.map(stop => stop())))
   })
   const keepAlive = setInterval(() => {}, 1000) // the watch does not hold the process
@@ -115,6 +135,10 @@ t.test('files set aside are compressed, and deleted when too many or too old', a
   }
   writeFileSync(join(dir, 'ringmq-notes.log'), 'mine')
   await sweepLogFiles({ path, maxBytes: 1, maxBackups: 3, maxAgeMs: 30 * 86_400_000, compress: true })
-  t.same(readdirSync(dir).sort(), ['ringmq-2026-01-02T00-00-00.000Z.log.gz', 'ringmq-2026-01-04T00-00-00.000Z.log.gz', 'ringmq-notes.log'])
+  t.same(readdirSync(dir).sort(), [
+    'ringmq-2026-01-02T00-00-00.000Z.log.gz',
+    'ringmq-2026-01-04T00-00-00.000Z.log.gz',
+    'ringmq-notes.log'
+  ])
   t.equal(gunzipSync(readFileSync(name(4) + '.gz')).toString(), 'day 4\n')
 })

@@ -1,5 +1,13 @@
 import t from 'tap'
-import { apiIndex, createMetrics, errorIndex, metricList, MetricRow, metricRows, metrics } from '../../../src/base/metrics/metrics.ts'
+import {
+  apiIndex,
+  createMetrics,
+  errorIndex,
+  metricList,
+  MetricRow,
+  metricRows,
+  metrics
+} from '../../../src/base/metrics/metrics.ts'
 
 t.test('no two metrics share a word or a name', async t => {
   const words = new Set<number>()

@@ -1,6 +1,11 @@
 import t from 'tap'
 import type { TopicId } from '../../../src/base/domain/ids.ts'
-import { createTopicMetrics, sumTopicMetrics, topicMetrics, TopicMetrics } from '../../../src/base/metrics/topic-metrics.ts'
+import {
+  createTopicMetrics,
+  sumTopicMetrics,
+  topicMetrics,
+  TopicMetrics
+} from '../../../src/base/metrics/topic-metrics.ts'
 
 const id = (digit: string): TopicId => `0${digit.repeat(31)}` as TopicId
 const { appendedRecords, logBytes } = topicMetrics
@@ -15,7 +20,10 @@ t.test('threads count for themselves, the sums are by topic', async t => {
   second.of(id('f')).add(appendedRecords, 10)
   second.of(id('a')).add(appendedRecords, 4)
   second.of(id('a')).set(logBytes, 100)
-  t.strictSame(sumTopicMetrics(shared, 2), new Map([[id('a'), valuesOf({ appendedRecords: 7, logBytes: 100 })], [id('f'), valuesOf({ appendedRecords: 10 })]]))
+  t.strictSame(
+    sumTopicMetrics(shared, 2),
+    new Map([[id('a'), valuesOf({ appendedRecords: 7, logBytes: 100 })], [id('f'), valuesOf({ appendedRecords: 10 })]])
+  )
   const restarted = new TopicMetrics(shared, 1, 2)
   restarted.of(id('a')).add(appendedRecords, 1)
   t.equal(sumTopicMetrics(shared, 2).get(id('a'))![0], 8, 'a thread that takes over goes on')

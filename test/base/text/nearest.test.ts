@@ -17,7 +17,11 @@ t.test('distance agrees with its definition', async t => {
 
 t.test('nearest', async t => {
   t.equal(nearest('bind_prt', ['bind_addr', 'bind_port', 'data_dir']), 'bind_port')
-  t.equal(nearest('port', ['rack', 'bind_addr', 'bind_port']), 'bind_port', 'a word of a name is nearer than a name that looks alike')
+  t.equal(
+    nearest('port', ['rack', 'bind_addr', 'bind_port']),
+    'bind_port',
+    'a word of a name is nearer than a name that looks alike'
+  )
   t.equal(nearest('bindPort', ['rack', 'bind.port']), 'bind.port')
   t.equal(nearest('retention_ms', ['log.retention_bytes', 'log.retention_ms']), 'log.retention_ms')
   t.equal(nearest('colour', ['rack', 'bind_port']), undefined)

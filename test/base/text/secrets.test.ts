@@ -18,7 +18,12 @@ t.test('passwords are masked, also in URLs that are not valid', async t => {
 })
 
 t.test('text without a password stays as it is', async t => {
-  for (const text of ['127.0.0.1:9092', 'redis://cache:6379/1', 'http://mail:80/send failed for anna@example.com', 'to: a@b']) {
+  for (const text of [
+    '127.0.0.1:9092',
+    'redis://cache:6379/1',
+    'http://mail:80/send failed for anna@example.com',
+    'to: a@b'
+  ]) {
     t.equal(withoutSecrets(text), text)
   }
 })

@@ -3,7 +3,17 @@ import t from 'tap'
 import { readText, writeText } from '../../../src/base/text/short-text.ts'
 
 t.test('names of all lengths, first and again', t => {
-  const names = ['', 'a', 'ä', '\ufffd', '\ufeffbom', 'group', 'x'.repeat(64), 'x'.repeat(65), ...Array.from({ length: 3000 }, (_, i) => `group-${i}`)]
+  const names = [
+    '',
+    'a',
+    'ä',
+    '\ufffd',
+    '\ufeffbom',
+    'group',
+    'x'.repeat(64),
+    'x'.repeat(65),
+    ...Array.from({ length: 3000 }, (_, i) => `group-${i}`)
+  ]
   const bytes = new Uint8Array(300)
   const wrong = [...names, ...names].filter(name => {
     const end = writeText(name, bytes, 7)

@@ -13,10 +13,17 @@ t.test('a topic from its creation to its end', async t => {
   t.same(await admin.listTopics(), [])
   await admin.createTopic({ name: 'orders', partitions: 2, replicas: 1, config: { 'retention.ms': '86400000' } })
   await admin.createTopic({ name: 'events' })
-  t.same(await admin.listTopics(), [{ name: 'events', partitions: 1, replicas: 1 }, { name: 'orders', partitions: 2, replicas: 1 }])
+  t.same(await admin.listTopics(), [
+    { name: 'events', partitions: 1, replicas: 1 },
+    { name: 'orders', partitions: 2, replicas: 1 }
+  ])
   await client.producer().sendBatch(['a', 'b', 'c'].map(value => ({ topic: 'orders', partition: 1, value })))
   t.match(await admin.getTopicInfo('orders'), {
-    name: 'orders', id: /^[0-9a-f-]{36}$/, replicas: 1, partitions: [{ index: 0, start: 0, end: 0 }, { index: 1, start: 0, end: 3, leader: Number }], config: { 'retention.ms': '86400000' }
+    name: 'orders',
+    id: /^[0-9a-f-]{36}$/,
+    replicas: 1,
+    partitions: [{ index: 0, start: 0, end: 0 }, { index: 1, start: 0, end: 3, leader: Number }],
+    config: { 'retention.ms': '86400000' }
   })
   t.same(await admin.deleteRecords('orders', { 1: 2 }), { 1: 2 })
   await admin.addPartitions('orders', 3)
@@ -31,7 +38,10 @@ t.test('a topic from its creation to its end', async t => {
   await t.rejects(admin.addPartitions('events', 1), { code: 'INVALID_PARTITIONS' })
   await t.rejects(admin.alterTopic('events', { 'retention.ms': 'long' }), { code: 'INVALID_CONFIG' })
   // @ts-expect-error a misspelt option
-  await t.rejects(admin.createTopic({ name: 'a', partition: 3 }), { code: 'INVALID_ARGUMENT', message: 'there is no option partition; did you mean partitions?' })
+  await t.rejects(admin.createTopic({ name: 'a', partition: 3 }), {
+    code: 'INVALID_ARGUMENT',
+    message: 'there is no option partition; did you mean partitions?'
+  })
   await t.rejects(admin.createTopic({ name: 'a', partitions: 0 }), { code: 'INVALID_ARGUMENT', message: /partitions/ })
   await t.rejects(admin.deleteRecords('events', { 0: -1 }), { code: 'INVALID_ARGUMENT' })
 })
@@ -44,7 +54,11 @@ t.test('groups', async t => {
   const read = new AbortController()
   await client.consumer({ group: 'mails', topics: ['orders'] }).run(() => read.abort(), { signal: read.signal })
   t.match(await admin.listGroups(), [{ id: 'mails', state: 'Empty', memberCount: 0 }])
-  t.match(await admin.getGroupInfo('mails'), { id: 'mails', members: [], offsets: [{ topic: 'orders', partition: 0, offset: 1 }] })
+  t.match(await admin.getGroupInfo('mails'), {
+    id: 'mails',
+    members: [],
+    offsets: [{ topic: 'orders', partition: 0, offset: 1 }]
+  })
   await admin.deleteGroup('mails')
   t.equal(await admin.getGroupInfo('mails'), undefined)
   t.same(await admin.listGroups(), [])

@@ -10,7 +10,13 @@ type Answer = (node: number, request: any) => object
 async function open (t: Test, answers: Readonly<Record<string, Answer>>): Promise<GroupAdmin> {
   const brokers: Array<{ nodeId: number, host: string, port: number }> = []
   for (const nodeId of [1, 2]) {
-    brokers.push({ nodeId, ...await serveApis(t, (api, request) => api === 'metadata' ? { brokers, topics: [] } : answers[api]!(nodeId, request)) })
+    brokers.push({
+      nodeId,
+      ...await serveApis(
+        t,
+        (api, request) => api === 'metadata' ? { brokers, topics: [] } : answers[api]!(nodeId, request)
+      )
+    })
   }
   const cluster = new Cluster({ brokers: [brokers[0]!], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
@@ -24,11 +30,24 @@ const described = (groupId: string, groupState: string, memberCount = 0): object
   groupState,
   protocolType: 'consumer',
   protocolData: '',
-  members: Array.from({ length: memberCount }, (_, i) => ({ memberId: `m${i}`, clientId: 'c', clientHost: '/10.0.0.1', memberMetadata: Buffer.alloc(0), memberAssignment: Buffer.alloc(0) }))
+  members: Array.from({ length: memberCount }, (_, i) => ({
+    memberId: `m${i}`,
+    clientId: 'c',
+    clientHost: '/10.0.0.1',
+    memberMetadata: Buffer.alloc(0),
+    memberAssignment: Buffer.alloc(0)
+  }))
 })
 
 const coordinatedBy = (nodeId: (group: string) => number): Answer => (_node, { coordinatorKeys }) => ({
-  coordinators: coordinatorKeys.map((key: string) => ({ key, nodeId: nodeId(key), host: 'h', port: nodeId(key), errorCode: ErrorCode.NONE, errorMessage: null }))
+  coordinators: coordinatorKeys.map((key: string) => ({
+    key,
+    nodeId: nodeId(key),
+    host: 'h',
+    port: nodeId(key),
+    errorCode: ErrorCode.NONE,
+    errorMessage: null
+  }))
 })
 
 t.test('the groups of all brokers, each asked of its own coordinator', async t => {
@@ -37,11 +56,20 @@ t.test('the groups of all brokers, each asked of its own coordinator', async t =
       errorCode: ErrorCode.NONE,
       groups: node === 1
         ? [{ groupId: 'b', protocolType: 'consumer', groupState: 'Stable', groupType: 'classic' }]
-        : [{ groupId: 'c', protocolType: 'consumer', groupState: 'Stable', groupType: 'Consumer' }, { groupId: 'a', protocolType: '', groupState: 'Empty', groupType: 'classic' }]
+        : [
+          { groupId: 'c', protocolType: 'consumer', groupState: 'Stable', groupType: 'Consumer' },
+          { groupId: 'a', protocolType: '', groupState: 'Empty', groupType: 'classic' }
+        ]
     }),
     findCoordinator: coordinatedBy(group => group === 'b' ? 1 : 2),
     describeGroups: (node, { groups }) => ({
-      groups: groups.map((group: string) => node !== (group === 'b' ? 1 : 2) ? { ...described(group, ''), errorCode: ErrorCode.NOT_COORDINATOR } : group === 'b' ? described(group, 'Stable', 2) : described(group, group === 'a' ? 'Empty' : 'Dead'))
+      groups: groups.map((group: string) =>
+        node !== (group === 'b' ? 1 : 2)
+          ? { ...described(group, ''), errorCode: ErrorCode.NOT_COORDINATOR }
+          : group === 'b'
+          ? described(group, 'Stable', 2)
+          : described(group, group === 'a' ? 'Empty' : 'Dead')
+      )
     })
   })
   t.match(await admin.list(), [
@@ -49,9 +77,17 @@ t.test('the groups of all brokers, each asked of its own coordinator', async t =
     { id: 'b', state: 'Stable', type: 'classic', memberCount: 2, coordinator: { id: 1 } },
     { id: 'c', state: 'Stable', type: 'consumer', memberCount: undefined, coordinator: { id: 2 } }
   ])
-  t.match(await admin.find('b'), { state: 'Stable', coordinator: { id: 1 }, members: [{ id: 'm0', host: '10.0.0.1', assignment: [] }, {}] })
+  t.match(await admin.find('b'), {
+    state: 'Stable',
+    coordinator: { id: 1 },
+    members: [{ id: 'm0', host: '10.0.0.1', assignment: [] }, {}]
+  })
   t.match(await admin.find('a'), { state: 'Empty', coordinator: { id: 2 }, members: [] })
-  t.match(await admin.find('c'), { state: 'Stable', type: 'consumer', members: undefined }, 'a group that DescribeGroups does not know')
+  t.match(
+    await admin.find('c'),
+    { state: 'Stable', type: 'consumer', members: undefined },
+    'a group that DescribeGroups does not know'
+  )
   t.equal(await admin.find('d'), undefined)
 })
 
@@ -62,7 +98,16 @@ t.test('a coordinator that moves, or is not ready yet, is asked for again', asyn
     findCoordinator: coordinatedBy(() => asked.length === 0 ? 1 : 2),
     offsetFetch: node => {
       asked.push(node)
-      return { errorCode: errors.shift()!, topics: [{ name: 't', partitions: [{ index: 1, committedOffset: 5, metadata: '', errorCode: 0 }, { index: 0, committedOffset: -1, metadata: '', errorCode: 0 }] }] }
+      return {
+        errorCode: errors.shift()!,
+        topics: [{
+          name: 't',
+          partitions: [
+            { index: 1, committedOffset: 5, metadata: '', errorCode: 0 },
+            { index: 0, committedOffset: -1, metadata: '', errorCode: 0 }
+          ]
+        }]
+      }
     },
     deleteGroups: () => ({ results: [{ groupId: 'a', errorCode: ErrorCode.NON_EMPTY_GROUP }] })
   })

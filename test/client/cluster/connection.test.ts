@@ -16,14 +16,17 @@ function answer (correlationId: number, producerId: number): Buffer {
   return Buffer.concat(writer.finish())
 }
 
-const ask = (connection: Connection): Promise<{ producerId: number }> => connection.ask(initProducerId, 4, { transactionTimeoutMs: 1 })
+const ask = (connection: Connection): Promise<{ producerId: number }> =>
+  connection.ask(initProducerId, 4, { transactionTimeoutMs: 1 })
 
 t.test('answers find their requests however they are cut', async t => {
   const bytes = Buffer.concat([answer(1, 11), answer(2, 22), answer(3, 33)])
   for (const size of [1, 3, 7, 30, bytes.length]) {
     const address = await serve(t, socket => {
       socket.setNoDelay(true).once('data', () => {
-        const send = (at: number): void => { if (at < bytes.length) socket.write(bytes.subarray(at, at + size), () => setImmediate(send, at + size)) }
+        const send = (at: number): void => {
+          if (at < bytes.length) socket.write(bytes.subarray(at, at + size), () => setImmediate(send, at + size))
+        }
         send(0)
       })
     })
@@ -45,7 +48,12 @@ t.test('whatever goes wrong rejects every request that waits, and says where', a
     const address = await serve(t, handle)
     const connection = new Connection(address, { silenceMs: 200, node: 5 })
     const results = await Promise.allSettled([ask(connection), ask(connection)])
-    for (const result of results) t.match(result, { status: 'rejected', reason: { name: 'ConnectionError', code, address: `127.0.0.1:${address.port}`, node: 5 } }, code)
+    for (const result of results) {
+      t.match(result, {
+        status: 'rejected',
+        reason: { name: 'ConnectionError', code, address: `127.0.0.1:${address.port}`, node: 5 }
+      }, code)
+    }
     t.equal(connection.isOpen, false)
     await t.rejects(ask(connection), ConnectionError)
   }
@@ -56,7 +64,10 @@ t.test('a request that the protocol has no room for is refused, and the next one
   const connection = new Connection(address, { silenceMs: 10_000 })
   t.teardown(() => connection.close())
   const transactionalId = 'x'.repeat(33_000)
-  await t.rejects(connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 1 }), { name: 'RangeError', message: /^"x+…" is too long: it has 33000 bytes/ })
+  await t.rejects(connection.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs: 1 }), {
+    name: 'RangeError',
+    message: /^"x+…" is too long: it has 33000 bytes/
+  })
   await t.rejects(connection.tell(initProducerId, 4, { transactionalId, transactionTimeoutMs: 1 }), RangeError)
   t.match(await ask(connection), { producerId: 7 })
 })
@@ -77,18 +88,33 @@ t.test('of several brokers the first that can be reached is asked; a leader that
   const [closed, other] = await closedAddresses(2)
   const address = await serve(t, socket => socket.on('data', (chunk: Buffer) => {
     const writer = new Writer()
-    writeResponse(writer, metadata, 12, chunk.readInt32BE(8), { brokers: [{ nodeId: 4, ...other! }, { nodeId: 5, ...closed! }], clusterId: 'c', topics: [] })
+    writeResponse(writer, metadata, 12, chunk.readInt32BE(8), {
+      brokers: [{ nodeId: 4, ...other! }, { nodeId: 5, ...closed! }],
+      clusterId: 'c',
+      topics: []
+    })
     for (const part of writer.finish()) socket.write(part)
   }))
   const cluster = new Cluster({ brokers: [closed!, address, gone], timeoutMs: 10_000 })
   t.same(await cluster.topics(null), [])
-  await t.rejects(cluster.to(4), { name: 'ConnectionError', code: 'ECONNREFUSED', address: `127.0.0.1:${other!.port}`, node: 4 })
-  t.match(await cluster.to(5).catch((error: unknown) => error), { address: `127.0.0.1:${closed!.port}`, node: undefined }, 'the user gave this address as well')
+  await t.rejects(cluster.to(4), {
+    name: 'ConnectionError',
+    code: 'ECONNREFUSED',
+    address: `127.0.0.1:${other!.port}`,
+    node: 4
+  })
+  t.match(await cluster.to(5).catch((error: unknown) => error), {
+    address: `127.0.0.1:${closed!.port}`,
+    node: undefined
+  }, 'the user gave this address as well')
   cluster.close()
 })
 
 t.test('a program that got no answer from the usual port of the job queue is told which one it needs', t => {
-  t.match(new ConnectionError({ host: 'a', port: 11300 }, 'TIMEOUT').message, /^a:11300: TIMEOUT \(clients of beanstalkd use this port; .*9092\)$/)
+  t.match(
+    new ConnectionError({ host: 'a', port: 11300 }, 'TIMEOUT').message,
+    /^a:11300: TIMEOUT \(clients of beanstalkd use this port; .*9092\)$/
+  )
   t.equal(new ConnectionError({ host: 'a', port: 9092 }, 'TIMEOUT').message, 'a:9092: TIMEOUT')
   t.end()
 })

@@ -21,7 +21,9 @@ t.test('with manual commits only the program says what is done', async t => {
   await running
   const again = client.consumer({ ...group, commit: 'manual' })
   let left: string[] = []
-  again.run(messages => { left = valuesOf(messages) })
+  again.run(messages => {
+    left = valuesOf(messages)
+  })
   await until(() => left.length > 0)
   t.same(left, ['5'])
   await again.close()
@@ -42,7 +44,12 @@ t.test('a commit of an earlier generation is refused, and its messages come agai
   const commit = await late.promise
   const other = connect(t, broker)
   let generations = 0
-  const second = other.consumer({ ...group, onAssigned: () => { generations++ } }).run(() => {})
+  const second = other.consumer({
+    ...group,
+    onAssigned: () => {
+      generations++
+    }
+  }).run(() => {})
   goOn.resolve()
   await until(() => generations > 0, 'there is a new generation')
   await t.rejects(commit(), { code: 'ILLEGAL_GENERATION' })
@@ -64,11 +71,18 @@ t.test('partitions are given back before others get them', async t => {
   const running = first.run(async () => await new Promise(resolve => setImmediate(resolve)))
   await until(() => events.length === 1)
   t.same(first.getAssignment(), [{ topic: 'numbers', partitions: [0, 1] }])
-  const second = connect(t, broker).consumer({ ...group, onAssigned: tell('second has'), onRevoked: tell('second had') })
+  const second = connect(t, broker).consumer({
+    ...group,
+    onAssigned: tell('second has'),
+    onRevoked: tell('second had')
+  })
   const alsoRunning = second.run(() => {})
   await until(() => events.length === 4)
   t.same(events.slice(0, 2), ['first has numbers 0,1', 'first had numbers 0,1'])
-  t.same([first, second].flatMap(consumer => consumer.getAssignment().flatMap(({ partitions }) => partitions)).sort(), [0, 1])
+  t.same([first, second].flatMap(consumer => consumer.getAssignment().flatMap(({ partitions }) => partitions)).sort(), [
+    0,
+    1
+  ])
   await put(raw, ['0'], 0)
   await put(raw, ['1'], 1)
   await until(async () => (await committedBy(raw, 2)).every(offset => offset === 1))
@@ -89,16 +103,28 @@ t.test('what the program throws when it is told', async t => {
   const consumer = client.consumer({
     ...group,
     onError: error => told.push(error),
-    onAssigned: () => { if (++assigned === 1) throw new Error('not ready') },
-    onRevoked: () => { throw new Error('not now') }
+    onAssigned: () => {
+      if (++assigned === 1) throw new Error('not ready')
+    },
+    onRevoked: () => {
+      throw new Error('not now')
+    }
   })
-  const running = consumer.run(messages => { seen.push(...valuesOf(messages)) })
+  const running = consumer.run(messages => {
+    seen.push(...valuesOf(messages))
+  })
   await until(() => seen.length > 0)
   t.match(told, [{ message: 'not ready' }])
   await consumer.close()
   await running
   t.match(told, [{ message: 'not ready' }, { message: 'not now' }])
-  const failing = client.consumer({ ...group, retries: 0, onAssigned: () => { throw new Error('never') } })
+  const failing = client.consumer({
+    ...group,
+    retries: 0,
+    onAssigned: () => {
+      throw new Error('never')
+    }
+  })
   await t.rejects(failing.run(() => {}), { message: 'never' })
 })
 
@@ -142,8 +168,16 @@ t.test('a group that begins with new messages misses none of them when its parti
   const seen: string[] = []
   const read = async (count: number): Promise<void> => {
     let isReady = false
-    const consumer = client.consumer({ ...group, start: 'latest', onAssigned: () => { isReady = true } })
-    const running = consumer.run(messages => { seen.push(...valuesOf(messages)) })
+    const consumer = client.consumer({
+      ...group,
+      start: 'latest',
+      onAssigned: () => {
+        isReady = true
+      }
+    })
+    const running = consumer.run(messages => {
+      seen.push(...valuesOf(messages))
+    })
     await until(async () => isReady && (await committedBy(raw))[0]! >= 0)
     await until(() => seen.length >= count)
     await consumer.close()

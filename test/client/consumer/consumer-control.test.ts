@@ -85,10 +85,17 @@ t.test('a pause outlasts a rebalance, and one partition can be resumed alone', a
   const seen: string[] = []
   let generations = 0
   const options = { ...group, sessionTimeout: '6s' } as const
-  const consumer = client.transactionalConsumer({ ...options, onAssigned: () => { generations++ } })
+  const consumer = client.transactionalConsumer({
+    ...options,
+    onAssigned: () => {
+      generations++
+    }
+  })
   t.throws(() => consumer.pause('letters'), { code: 'INVALID_ARGUMENT' })
   consumer.pause()
-  const running = consumer.run(messages => { seen.push(...valuesOf(messages)) })
+  const running = consumer.run(messages => {
+    seen.push(...valuesOf(messages))
+  })
   await until(() => generations === 1)
   const other = connect(t, broker).consumer({ ...options, topics: ['others'] })
   const alsoRunning = other.run(() => {})
@@ -102,15 +109,32 @@ t.test('a pause outlasts a rebalance, and one partition can be resumed alone', a
 t.test('deserializers give every kind of consumer its types', async t => {
   const { client, raw } = await openNumbers(t)
   await put(raw, ['7'])
-  const deserializers = { key: (): never => { throw new Error('null is not deserialized') }, value: (bytes: Buffer) => Number(bytes) }
-  const of = (name: string): typeof group & { deserializers: typeof deserializers } => ({ ...group, group: name, deserializers })
+  const deserializers = {
+    key: (): never => {
+      throw new Error('null is not deserialized')
+    },
+    value: (bytes: Buffer) => Number(bytes)
+  }
+  const of = (name: string): typeof group & { deserializers: typeof deserializers } => ({
+    ...group,
+    group: name,
+    deserializers
+  })
   const values: Array<number | null> = []
   const polling = client.consumer(of('poll'))
   const running = [
-    client.consumer(of('run')).run(([message]) => { values.push(message!.value) }),
-    client.consumer(of('each')).forEach(({ value }) => { values.push(value) }),
-    client.transactionalConsumer(of('transactional')).run(([message]) => { values.push(message!.value) }),
-    client.retryingConsumer(of('retrying')).run(({ value }) => { values.push(value) })
+    client.consumer(of('run')).run(([message]) => {
+      values.push(message!.value)
+    }),
+    client.consumer(of('each')).forEach(({ value }) => {
+      values.push(value)
+    }),
+    client.transactionalConsumer(of('transactional')).run(([message]) => {
+      values.push(message!.value)
+    }),
+    client.retryingConsumer(of('retrying')).run(({ value }) => {
+      values.push(value)
+    })
   ]
   values.push((await polling.poll('1m'))[0]!.value)
   const reader = client.reader({ topic: 'numbers', deserializers })
@@ -138,7 +162,10 @@ t.test('a message that cannot be deserialized has failed', async t => {
   await t.rejects(client.consumer({ ...options, retries: 0 }).poll('1m'), failure)
   const running = client.retryingConsumer({ ...options, retry: { maxRetries: 0 } }).run(() => {})
   await until(async () => (await committedBy(raw))[0] === 2)
-  t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), [{ value: Buffer.from('{'), error: /SyntaxError/ }])
+  t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), [{
+    value: Buffer.from('{'),
+    error: /SyntaxError/
+  }])
   await Promise.all([client.close(), running])
 })
 
@@ -147,7 +174,9 @@ t.test('a seek beyond the end is refused, and one to the end is not', async t =>
   await put(raw, numbers(5))
   const seen: string[] = []
   const consumer = client.consumer(group)
-  const running = consumer.forEach(({ value }) => { seen.push(String(value)) })
+  const running = consumer.forEach(({ value }) => {
+    seen.push(String(value))
+  })
   await until(() => seen.length === 5)
   await t.rejects(consumer.seek('numbers', 0, 6), { code: 'OFFSET_OUT_OF_RANGE', message: /ends at 5, before 6/ })
   await consumer.seek('numbers', 0, 5)

@@ -19,7 +19,9 @@ for (const kind of ['forEach', 'retrying']) {
         if (String(key) === 'a' && !signal.aborted) await once(signal, 'abort')
       }
       const options = { concurrency: 3, signal: stop.signal }
-      await (kind === 'forEach' ? client.consumer(group).forEach(work, { ...options, orderBy: 'key' }) : client.retryingConsumer(group).run(work, options))
+      await (kind === 'forEach'
+        ? client.consumer(group).forEach(work, { ...options, orderBy: 'key' })
+        : client.retryingConsumer(group).run(work, options))
     }
     t.same(seen, ['a:1', 'b:1', 'c:1', 'a:2', 'a:3', 'a:4'])
     t.same(await committedBy(raw), [6])
@@ -39,7 +41,10 @@ t.test('a failure behind an unfinished message is stored at a stop, once', async
     }, { concurrency: 2 })
     await until(() => seen.length >= (isLast ? 4 : 3))
     await Promise.all([consumer.close(), running])
-    t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), { length: 1, 0: { offset: 1 } })
+    t.match(await Array.fromAsync(client.deadLetters({ group: group.group, topic: 'numbers' }).list()), {
+      length: 1,
+      0: { offset: 1 }
+    })
   }
   t.same([seen, await committedBy(raw)], [['a', 'b', 'c', 'a'], [3]])
 })
@@ -66,7 +71,9 @@ t.test('a retrying consumer commits what is finished as soon as it is told to st
   const slow = Promise.withResolvers<void>()
   const seen: string[] = []
   const consumer = client.retryingConsumer(group)
-  const running = consumer.run(async ({ value }) => { if (seen.push(String(value)) === 3) await slow.promise })
+  const running = consumer.run(async ({ value }) => {
+    if (seen.push(String(value)) === 3) await slow.promise
+  })
   await until(() => seen.length === 3)
   const closed = consumer.close()
   await until(async () => (await committedBy(raw))[0] === 2)

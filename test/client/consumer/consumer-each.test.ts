@@ -109,19 +109,28 @@ t.test('wrong options are refused in words', async t => {
 t.test('a consumer that lost its partitions while it worked keeps none of the connections that it read them with', async t => {
   const { broker, client, raw } = await openNumbers(t)
   await put(raw, ['0'])
-  const connections = async (): Promise<number> => Number(/^ringmq_connections (\d+)$/m.exec(await (await fetch(`http://${broker.address}/metrics`)).text())![1])
+  const connections = async (): Promise<number> =>
+    Number(/^ringmq_connections (\d+)$/m.exec(await (await fetch(`http://${broker.address}/metrics`)).text())![1])
   let begun = Promise.withResolvers<() => void>()
-  const running = client.consumer(group).forEach(async () => { await new Promise<void>(resolve => begun.resolve(resolve)) })
+  const running = client.consumer(group).forEach(async () => {
+    await new Promise<void>(resolve => begun.resolve(resolve))
+  })
   const counts: number[] = []
   for (let round = 0; round < 4; round++) {
     const finish = await begun.promise
     begun = Promise.withResolvers()
     counts.push(await connections())
     const { members } = (await client.admin().getGroupInfo(group.group))!
-    t.match(await raw.call(leaveGroup, 4, { groupId: group.group, members: [{ memberId: members![0]!.id, groupInstanceId: null }] }), { errorCode: 0 })
+    t.match(
+      await raw.call(leaveGroup, 4, {
+        groupId: group.group,
+        members: [{ memberId: members![0]!.id, groupInstanceId: null }]
+      }),
+      { errorCode: 0 }
+    )
     finish()
   }
-  (await begun.promise)()
+  ;(await begun.promise)()
   await until(async () => (await committedBy(raw))[0] === 1)
   await client.close()
   await running

@@ -24,12 +24,16 @@ t.test('every message is worked on while brokers stop and start, and those of a 
   const progress = { isDone: false, sent: 0 }
   const sending = (async () => {
     while (!progress.isDone) {
-      await client.producer().sendBatch(numbers(10, progress.sent).flatMap(value => keys.map(key => ({ topic: 'numbers', key, value }))))
+      await client.producer().sendBatch(
+        numbers(10, progress.sent).flatMap(value => keys.map(key => ({ topic: 'numbers', key, value })))
+      )
       progress.sent += 10
       await until(() => progress.isDone || progress.sent * keys.length < done + 500, 'the work keeps up')
     }
   })()
-  sending.catch(() => { progress.isDone = true })
+  sending.catch(() => {
+    progress.isDone = true
+  })
   const goesOn = async (): Promise<void> => {
     const before = done
     await until(() => progress.isDone || done > before + 200, 'the work goes on')
@@ -48,6 +52,10 @@ t.test('every message is worked on while brokers stop and start, and those of a 
   await working
   for (const key of keys) {
     const values = seen.get(key)!
-    t.same([...new Set(values)], numbers(progress.sent).map(Number), `${key}: none is missing, and each came first in its turn`)
+    t.same(
+      [...new Set(values)],
+      numbers(progress.sent).map(Number),
+      `${key}: none is missing, and each came first in its turn`
+    )
   }
 })

@@ -22,7 +22,9 @@ t.test('a message counts as done when the next one is asked for', async t => {
   }, { message: 'no' })
   t.same(seen.slice(3), ['2'])
   const other = connect(t, broker)
-  const loop = (async () => { for await (const { value } of other.consumer(group)) seen.push(String(value)) })()
+  const loop = (async () => {
+    for await (const { value } of other.consumer(group)) seen.push(String(value))
+  })()
   await until(() => seen.length === 7)
   await other.close()
   await loop

@@ -25,7 +25,10 @@ t.test('a group whose next message was removed goes on with the first that is le
   await until(async () => (await admin.poll('100ms')).length > 0)
   await admin.commitOffset('numbers', 0, 1)
   await admin.close()
-  await raw.call(deleteRecords, 2, { topics: [{ name: 'numbers', partitions: [{ index: 0, offset: 4 }] }], timeoutMs: 30_000 })
+  await raw.call(deleteRecords, 2, {
+    topics: [{ name: 'numbers', partitions: [{ index: 0, offset: 4 }] }],
+    timeoutMs: 30_000
+  })
   await read(2)
   t.same(seen, ['4', '5'])
   t.match(told, [{ code: 'OFFSET_OUT_OF_RANGE', message: /numbers does not have offset 1/ }])
@@ -34,13 +37,26 @@ t.test('a group whose next message was removed goes on with the first that is le
 t.test('a batch that cannot be read is named, and nothing behind it is given out', async t => {
   const { client, raw } = await openNumbers(t, 1, { logCheckRecords: false })
   await put(raw, ['0'])
-  const rubbish = frameBatch({ records: [{ value: 'a' }, { value: 'b' }], timestamp: Date.now() }, Buffer.from('no records at all'))
+  const rubbish = frameBatch(
+    { records: [{ value: 'a' }, { value: 'b' }], timestamp: Date.now() },
+    Buffer.from('no records at all')
+  )
   t.equal((await append(raw, 'numbers', 0, rubbish)).errorCode, 0)
   await put(raw, ['3'])
   const seen: string[] = []
   const consumer = client.consumer({ ...group, retries: 1 })
-  await t.rejects(consumer.run(messages => { seen.push(...valuesOf(messages)) }), { code: 'CORRUPT_MESSAGE', message: /partition 0 of numbers holds at offsets 1 to 2 what cannot be read/ })
-  await t.rejects(consumer.forEach(({ value }) => { seen.push(String(value)) }), { code: 'CORRUPT_MESSAGE' })
+  await t.rejects(
+    consumer.run(messages => {
+      seen.push(...valuesOf(messages))
+    }),
+    { code: 'CORRUPT_MESSAGE', message: /partition 0 of numbers holds at offsets 1 to 2 what cannot be read/ }
+  )
+  await t.rejects(
+    consumer.forEach(({ value }) => {
+      seen.push(String(value))
+    }),
+    { code: 'CORRUPT_MESSAGE' }
+  )
   t.same(seen, ['0'], 'what is before it is done once')
 })
 
@@ -51,8 +67,14 @@ t.test('a topic that is deleted holds up no other, and one of its name is read f
   await put(raw, ['a'], 0, 'letters')
   const told: string[] = []
   const seen: string[] = []
-  const consumer = client.consumer({ ...group, topics: ['numbers', 'letters'], onError: error => told.push((error as Error).message) })
-  const running = consumer.forEach(({ value }) => { seen.push(String(value)) })
+  const consumer = client.consumer({
+    ...group,
+    topics: ['numbers', 'letters'],
+    onError: error => told.push((error as Error).message)
+  })
+  const running = consumer.forEach(({ value }) => {
+    seen.push(String(value))
+  })
   await until(() => seen.length === 3)
   await deleteTopic(raw, 'numbers')
   await until(() => told.includes('there is no topic numbers any more'))
@@ -70,7 +92,9 @@ t.test('a topic that is made anew with fewer partitions is read on', async t => 
   const { client, raw } = await openNumbers(t, 2)
   await put(raw, ['0'], 1)
   const seen: string[] = []
-  const running = client.consumer(group).run(messages => { seen.push(...valuesOf(messages)) })
+  const running = client.consumer(group).run(messages => {
+    seen.push(...valuesOf(messages))
+  })
   await until(() => seen.includes('0'))
   await deleteTopic(raw, 'numbers')
   await createTopic(raw, 'numbers', 1)
@@ -84,9 +108,18 @@ t.test('a group that begins with new messages reads partitions from their beginn
   const { client, raw } = await openNumbers(t)
   await put(raw, ['old'])
   const seen: string[] = []
-  const running = client.consumer({ ...group, start: 'latest' }).run(messages => { seen.push(...valuesOf(messages)) })
+  const running = client.consumer({ ...group, start: 'latest' }).run(messages => {
+    seen.push(...valuesOf(messages))
+  })
   await until(async () => (await committedBy(raw))[0] === 1)
-  t.match(await raw.call(createPartitions, 3, { topics: [{ name: 'numbers', count: 2, assignments: null }], timeoutMs: 10_000, validateOnly: false }), { results: [{ errorCode: 0 }] })
+  t.match(
+    await raw.call(createPartitions, 3, {
+      topics: [{ name: 'numbers', count: 2, assignments: null }],
+      timeoutMs: 10_000,
+      validateOnly: false
+    }),
+    { results: [{ errorCode: 0 }] }
+  )
   await whenLed(raw, 'numbers')
   await put(raw, ['new'], 1)
   await until(() => seen.length > 0)

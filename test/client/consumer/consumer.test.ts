@@ -36,7 +36,13 @@ t.test('a group goes on where it was', async t => {
     return messages
   }
   const first = await read(10)
-  t.match(first[0], { topic: 'numbers', partition: 0, key: Buffer.from('0'), value: Buffer.from('0'), headers: { n: Buffer.from('0') } })
+  t.match(first[0], {
+    topic: 'numbers',
+    partition: 0,
+    key: Buffer.from('0'),
+    value: Buffer.from('0'),
+    headers: { n: Buffer.from('0') }
+  })
   t.same(first.map(({ value }) => String(value)), numbers(10))
   await send(client, 'numbers', ['10'])
   t.same((await read(1)).map(({ value }) => String(value)), ['10'])
@@ -48,7 +54,11 @@ t.test('members share the partitions, and take over from those that leave', asyn
   const sender = open(t, broker)
   const seen = [new Set<string>(), new Set<string>()]
   const clients = [open(t, broker), open(t, broker)]
-  const running = clients.map(async (client, i) => await client.consumer(group).run(messages => { for (const { value } of messages) seen[i]!.add(String(value)) }))
+  const running = clients.map(async (client, i) =>
+    await client.consumer(group).run(messages => {
+      for (const { value } of messages) seen[i]!.add(String(value))
+    })
+  )
   let sent = 0
   await until(async () => {
     await send(sender, 'numbers', numbers(10, sent))
@@ -71,11 +81,13 @@ t.test('what fails comes again from the committed offsets on, until it has faile
   await send(client, 'numbers', numbers(4))
   const seen: string[] = []
   const told: unknown[] = []
-  const failing = client.consumer({ ...group, maxMessages: 2, retries: 2, onError: error => told.push(error) }).run(messages => {
-    const values = messages.map(({ value }) => String(value))
-    seen.push(values.join())
-    if (values.includes('3')) throw new Error('not three')
-  })
+  const failing = client.consumer({ ...group, maxMessages: 2, retries: 2, onError: error => told.push(error) }).run(
+    messages => {
+      const values = messages.map(({ value }) => String(value))
+      seen.push(values.join())
+      if (values.includes('3')) throw new Error('not three')
+    }
+  )
   await t.rejects(failing, { message: 'not three' })
   t.same(seen, ['0,1', '2,3', '2,3', '2,3'])
   t.equal(told.length, 2)
@@ -84,7 +96,17 @@ t.test('what fails comes again from the committed offsets on, until it has faile
 t.test('wrong values are refused in words', async t => {
   const client = new RingMQ({ brokers: ['127.0.0.1:1'] })
   t.teardown(async () => await client.close())
-  for (const options of [undefined, {}, { ...group, group: '' }, { ...group, topics: [] }, { ...group, start: 0 }, { ...group, isolation: 'read_committed' }, { ...group, maxMessages: 0 }, { ...group, sessionTimeout: 'long' }, { ...group, topic: 'x' }] as any[]) {
+  for (const options of [
+    undefined,
+    {},
+    { ...group, group: '' },
+    { ...group, topics: [] },
+    { ...group, start: 0 },
+    { ...group, isolation: 'read_committed' },
+    { ...group, maxMessages: 0 },
+    { ...group, sessionTimeout: 'long' },
+    { ...group, topic: 'x' }
+  ] as any[]) {
     t.throws(() => client.consumer(options), { name: 'RingMQError', code: 'INVALID_ARGUMENT' })
   }
   await t.rejects(client.consumer(group).run(undefined as never), { code: 'INVALID_ARGUMENT' })

@@ -2,8 +2,15 @@ import t from 'tap'
 import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
 import fc from '../../properties.ts'
 
-const at = (offset: number, metadata?: string): { topic: string, partition: number, offset: number, metadata?: string } =>
-  ({ topic: 'orders', partition: 0, offset, ...metadata === undefined ? {} : { metadata } })
+const at = (
+  offset: number,
+  metadata?: string
+): { topic: string, partition: number, offset: number, metadata?: string } => ({
+  topic: 'orders',
+  partition: 0,
+  offset,
+  ...metadata === undefined ? {} : { metadata }
+})
 
 function finishedOf (offsets: Iterable<number>, finished = new FinishedOffsets()): FinishedOffsets {
   for (const offset of offsets) finished.add(at(offset))
@@ -22,10 +29,14 @@ t.test('the list survives any number of owners', async t => {
     let committed = at(0)
     for (const [progress, offsets] of owners) {
       for (const offset of offsets) model.add(offset)
-      committed = finishedOf(offsets, new FinishedOffsets([committed])).listedIn(at(committed.offset + progress)) as typeof committed
+      committed = finishedOf(offsets, new FinishedOffsets([committed])).listedIn(
+        at(committed.offset + progress)
+      ) as typeof committed
     }
     const next = new FinishedOffsets([committed])
-    return Array.from({ length: 70 }, (_, offset) => offset).every(offset => next.has(at(offset)) === (offset >= committed.offset && model.has(offset)))
+    return Array.from({ length: 70 }, (_, offset) => offset).every(offset =>
+      next.has(at(offset)) === (offset >= committed.offset && model.has(offset))
+    )
   }))
   t.pass()
 })

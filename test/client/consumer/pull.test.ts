@@ -6,7 +6,9 @@ const never = new AbortController().signal
 
 t.test('a value is done when the next one is asked for', async t => {
   const outcomes: unknown[] = []
-  const pull = new Pull<number>(async offer => { for (const value of [1, 2]) outcomes.push(await offer(value, never)) })
+  const pull = new Pull<number>(async offer => {
+    for (const value of [1, 2]) outcomes.push(await offer(value, never))
+  })
   t.equal(await pull.take(), 1)
   t.same(outcomes, [])
   t.equal(await pull.take(), 2)
@@ -17,7 +19,9 @@ t.test('a value is done when the next one is asked for', async t => {
 })
 
 t.test('several can be asked for at once', async t => {
-  const pull = new Pull<number>(async offer => { for (const value of [1, 2, 3]) await offer(value, never) })
+  const pull = new Pull<number>(async offer => {
+    for (const value of [1, 2, 3]) await offer(value, never)
+  })
   t.same(await Promise.all([pull.take(), pull.take(), pull.take(), pull.take()]), [1, 2, 3, undefined])
 })
 

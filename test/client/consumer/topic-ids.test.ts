@@ -30,11 +30,14 @@ async function replace (raw: RawClient): Promise<void> {
 const ways = {
   run: async (client, work) => await client.consumer(group).run(work),
   forEach: async (client, work) => await client.consumer(group).forEach(async message => await work([message])),
-  'a loop': async (client, work) => { for await (const message of client.consumer(group)) await work([message]) },
-  commit: async (client, work) => await client.consumer({ ...group, commit: 'manual' }).run(async (messages, { commit }) => {
-    await work(messages)
-    await commit()
-  }),
+  'a loop': async (client, work) => {
+    for await (const message of client.consumer(group)) await work([message])
+  },
+  commit: async (client, work) =>
+    await client.consumer({ ...group, commit: 'manual' }).run(async (messages, { commit }) => {
+      await work(messages)
+      await commit()
+    }),
   commitOffset: async (client, work) => {
     const consumer = client.consumer({ ...group, commit: 'manual' })
     await consumer.run(async messages => {
@@ -43,11 +46,13 @@ const ways = {
     })
   },
   'a transactional consumer': async (client, work) => await client.transactionalConsumer(group).run(work),
-  'a retrying consumer': async (client, work) => await client.retryingConsumer(group).run(async message => await work([message])),
-  'a retrying consumer whose work fails': async (client, work) => await client.retryingConsumer(group).run(async message => {
-    await work([message])
-    if (String(message.value) === 'a') throw new Error('no paper')
-  })
+  'a retrying consumer': async (client, work) =>
+    await client.retryingConsumer(group).run(async message => await work([message])),
+  'a retrying consumer whose work fails': async (client, work) =>
+    await client.retryingConsumer(group).run(async message => {
+      await work([message])
+      if (String(message.value) === 'a') throw new Error('no paper')
+    })
 } satisfies Record<string, Way>
 
 async function readsAll (t: Test, way: Way): Promise<void> {
@@ -65,7 +70,9 @@ async function readsAll (t: Test, way: Way): Promise<void> {
   t.same(seen.filter(value => !old.includes(value)), fresh)
 }
 
-for (const [name, way] of Object.entries(ways)) t.test(`a new topic is read from its beginning: ${name}`, async t => await readsAll(t, way))
+for (const [name, way] of Object.entries(ways)) {
+  t.test(`a new topic is read from its beginning: ${name}`, async t => await readsAll(t, way))
+}
 
 t.test('also with a broker that takes commits only by name', async t => {
   const { ask } = Connection.prototype
@@ -73,9 +80,13 @@ t.test('also with a broker that takes commits only by name', async t => {
   Connection.prototype.ask = async function (api, version, request) {
     if (api.name === 'offsetCommit') versions.add(version)
     const answer = await ask.call(this, api, version, request)
-    return (api.name === 'apiVersions' ? { ...answer, apiKeys: [{ apiKey: offsetCommit.key, minVersion: 2, maxVersion: 9 }] } : answer) as never
+    return (api.name === 'apiVersions'
+      ? { ...answer, apiKeys: [{ apiKey: offsetCommit.key, minVersion: 2, maxVersion: 9 }] }
+      : answer) as never
   }
-  t.teardown(() => { Connection.prototype.ask = ask })
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
   await readsAll(t, ways.run)
   t.same([...versions], [8])
 })
@@ -102,11 +113,13 @@ for (const version of [2, 1]) {
     await put(raw, old)
     const told: unknown[] = []
     const seen: string[] = []
-    const running = client.transactionalConsumer({ ...group, retries: 0, onError: error => told.push(error) }).run(async (messages, tx) => {
-      for (const { value } of messages) await tx.send({ topic: 'copies', value })
-      if (seen.length === 0) await replace(raw)
-      seen.push(...valuesOf(messages))
-    })
+    const running = client.transactionalConsumer({ ...group, retries: 0, onError: error => told.push(error) }).run(
+      async (messages, tx) => {
+        for (const { value } of messages) await tx.send({ topic: 'copies', value })
+        if (seen.length === 0) await replace(raw)
+        seen.push(...valuesOf(messages))
+      }
+    )
     await until(() => seen.includes(fresh.at(-1)!))
     await client.close()
     await running
@@ -122,7 +135,13 @@ for (const start of ['earliest', 'latest'] as const) {
     await createTopic(raw, 'letters')
     const told: unknown[] = []
     let portions = 0
-    const running = client.transactionalConsumer({ ...group, topics: ['numbers', 'letters'], start, retries: 0, onError: error => told.push(error) }).run(async (messages, tx) => {
+    const running = client.transactionalConsumer({
+      ...group,
+      topics: ['numbers', 'letters'],
+      start,
+      retries: 0,
+      onError: error => told.push(error)
+    }).run(async (messages, tx) => {
       for (const { value } of messages) await tx.send({ topic: 'copies', value })
       if (++portions > 1) return
       await deleteTopic(raw, 'numbers')
@@ -131,7 +150,10 @@ for (const start of ['earliest', 'latest'] as const) {
     if (start === 'latest') await until(async () => (await committedBy(raw))[0] === 0)
     await put(raw, ['0'])
     await until(async () => portions > 1 && (await valuesIn(broker.address, 'copies')).length > 0)
-    t.match(told[0], { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: 'the transaction was aborted, as topic numbers was deleted during the work on its messages' })
+    t.match(told[0], {
+      code: 'UNKNOWN_TOPIC_OR_PARTITION',
+      message: 'the transaction was aborted, as topic numbers was deleted during the work on its messages'
+    })
     await createTopic(raw, 'numbers')
     await put(raw, ['1'])
     await until(async () => (await valuesIn(broker.address, 'copies')).length > 1)
@@ -145,10 +167,19 @@ t.test('one broker that has not heard of a topic does not decide about its offse
   const { broker, raw } = await openNumbers(t)
   const cluster = new Cluster({ brokers: [{ host: '127.0.0.1', port: broker.port }], timeoutMs: 30_000 })
   t.teardown(() => cluster.close())
-  const member = new GroupMember(cluster, { group: group.group, topics: ['numbers'], instanceId: null, sessionMs: 30_000, rebalanceMs: 30_000, onError: () => {} })
+  const member = new GroupMember(cluster, {
+    group: group.group,
+    topics: ['numbers'],
+    instanceId: null,
+    sessionMs: 30_000,
+    rebalanceMs: 30_000,
+    onError: () => {}
+  })
   const generation = (await member.join(new AbortController().signal))!
   const { ask } = Connection.prototype
-  t.teardown(() => { Connection.prototype.ask = ask })
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
   const sent: string[] = []
   /** These requests are answered wrongly, one after the other. */
   const faults: string[] = []
@@ -166,6 +197,10 @@ t.test('one broker that has not heard of a topic does not decide about its offse
   faults.push('metadata')
   sent.length = 0
   t.match(await member.offsets(generation), [{ offset: 5 }])
-  t.same(sent.filter(name => name !== 'heartbeat'), ['metadata', 'metadata', 'metadata', 'offsetFetch'], 'offsets are fetched once the coordinator knows the topic')
+  t.same(
+    sent.filter(name => name !== 'heartbeat'),
+    ['metadata', 'metadata', 'metadata', 'offsetFetch'],
+    'offsets are fetched once the coordinator knows the topic'
+  )
   await member.leave()
 })

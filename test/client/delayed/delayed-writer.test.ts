@@ -7,11 +7,18 @@ import { RingMQ } from '../../../src/index.ts'
 import { baseSequenceOf, producerIdOf } from '../../../src/record/record-batch.ts'
 import { leaderAnswer, serveApis, topicId, valuesOf } from '../kit.ts'
 
-interface Sent { readonly producer: number, readonly sequence: number, readonly values: readonly string[] }
+interface Sent {
+  readonly producer: number
+  readonly sequence: number
+  readonly values: readonly string[]
+}
 type Answer = { errorCode: number, errorMessage?: string, badRecord?: number }
 
 /** A broker that leads everything, and answers each batch as `answer` says. */
-async function open (t: Test, answer: (sent: Sent, count: number) => Answer): Promise<{ client: RingMQ, sent: Sent[] }> {
+async function open (
+  t: Test,
+  answer: (sent: Sent, count: number) => Answer
+): Promise<{ client: RingMQ, sent: Sent[] }> {
   const sent: Sent[] = []
   let offset = 0
   let producers = 0
@@ -33,9 +40,18 @@ async function open (t: Test, answer: (sent: Sent, count: number) => Answer): Pr
 
 t.test('a broker that has no delayed messages is named, at once', async t => {
   let features = [{ name: 'ringmq.version', minVersion: 1, maxVersion: 2 }]
-  const address = await serveApis(t, api => leaderAnswer(api, address, () => 1) ?? (api === 'apiVersions' ? { errorCode: 0, apiKeys: [], supportedFeatures: features } : 'end'))
+  const address = await serveApis(
+    t,
+    api =>
+      leaderAnswer(api, address, () => 1) ??
+        (api === 'apiVersions' ? { errorCode: 0, apiKeys: [], supportedFeatures: features } : 'end')
+  )
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs: 60_000 })
-  const expected = { code: 'UNSUPPORTED_VERSION', message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ, or an earlier version`, canRetry: false }
+  const expected = {
+    code: 'UNSUPPORTED_VERSION',
+    message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ, or an earlier version`,
+    canRetry: false
+  }
   await t.rejects(client.delayedProducer().produceDelayed({ topic: 'orders', value: '' }, 1), expected)
   features = []
   await t.rejects(client.delayedProducer().query('01234567-0-1'), expected)
@@ -47,8 +63,15 @@ t.test('messages without a key go round the partitions that have a leader', asyn
   const address = await serveApis(t, (api, request) => {
     if (api === 'delayedProduce') used.push(request.topics[0].partitions[0].index)
     const answer = leaderAnswer(api, address, () => 1) as any
-    if (api === 'metadata') answer.topics[0].partitions = [0, 1, 2, 3].map(index => ({ ...answer.topics[0].partitions[0], index, leaderId: index === 1 ? -1 : 1 }))
-    return answer ?? { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, baseOffset: 5 }] }] }
+    if (api === 'metadata') {
+      answer.topics[0].partitions = [0, 1, 2, 3].map(index => ({
+        ...answer.topics[0].partitions[0],
+        index,
+        leaderId: index === 1 ? -1 : 1
+      }))
+    }
+    return answer ??
+      { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, baseOffset: 5 }] }] }
   })
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`] })
   for (let i = 0; i < 20; i++) await client.delayedProducer().produceDelayed({ topic: 'orders', value: '' }, 1)
@@ -63,11 +86,18 @@ t.test('a message that cannot be cancelled at this moment is asked for again; ot
     if (known !== undefined) return known
     const { messages } = request.topics[0].partitions[0]
     asked.push(messages.map(({ offset }: { offset: number }) => offset))
-    const answers = messages.map(({ offset }: { offset: number }) => ({ offset, errorCode: offset === 2 && asked.length < 3 ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE, state: PendingStatus.cancelled }))
+    const answers = messages.map(({ offset }: { offset: number }) => ({
+      offset,
+      errorCode: offset === 2 && asked.length < 3 ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE,
+      state: PendingStatus.cancelled
+    }))
     return { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, messages: answers }] }] }
   })
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`] })
-  t.match(await Promise.all([1, 2, 3].map(async offset => await client.delayedProducer().cancel(idOf(offset)))), [1, 2, 3].map(offset => ({ id: idOf(offset), state: 'cancelled' })))
+  t.match(
+    await Promise.all([1, 2, 3].map(async offset => await client.delayedProducer().cancel(idOf(offset)))),
+    [1, 2, 3].map(offset => ({ id: idOf(offset), state: 'cancelled' }))
+  )
   t.same(asked, [[1, 2, 3], [2], [2]])
   await client.close()
 })
@@ -86,15 +116,23 @@ t.test('a leader that hangs is left for the next one', async t => {
         }
         if (hangs && nodeId === 0) return await new Promise(() => {})
         const answer = leaderAnswer(api, brokers[0]!, () => 1) as any
-        if (api === 'metadata') return { brokers, topics: [{ ...answer.topics[0], partitions: [{ ...answer.topics[0].partitions[0], leaderId: leader }] }] }
-        return answer ?? { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, baseOffset: 5 }] }] }
+        if (api === 'metadata') {
+          return {
+            brokers,
+            topics: [{ ...answer.topics[0], partitions: [{ ...answer.topics[0].partitions[0], leaderId: leader }] }]
+          }
+        }
+        return answer ??
+          { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, baseOffset: 5 }] }] }
       })
     })
   }
   await serve(0)
   await serve(1)
   const { delayed: { writer }, router } = openClient({ brokers, timeoutMs: 60_000, answerMs: 300 })
-  t.same(await writer.put({ topic: 'orders', value: '' }, { header: 'ringmq-delay-ms', value: 1, ownId: undefined }), { id: idOf(5) })
+  t.same(await writer.put({ topic: 'orders', value: '' }, { header: 'ringmq-delay-ms', value: 1, ownId: undefined }), {
+    id: idOf(5)
+  })
   router.cluster.close()
 })
 
@@ -102,37 +140,73 @@ const stored = { errorCode: ErrorCode.NONE }
 const idOf = (offset: number): string => `01234567-0-${offset}`
 
 t.test('a batch is numbered behind the one before; a refused one takes no numbers', async t => {
-  const { client, sent } = await open(t, (_sent, count) => count === 2 ? { errorCode: ErrorCode.POLICY_VIOLATION, errorMessage: 'full' } : stored)
-  const put = async (value: string): Promise<string> => (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
+  const { client, sent } = await open(
+    t,
+    (_sent, count) => count === 2 ? { errorCode: ErrorCode.POLICY_VIOLATION, errorMessage: 'full' } : stored
+  )
+  const put = async (value: string): Promise<string> =>
+    (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
   t.same(await Promise.all([put('a'), put('b')]), [idOf(0), idOf(1)])
   await t.rejects(put('c'), { code: 'POLICY_VIOLATION', message: 'full', canRetry: false })
   t.equal(await put('d'), idOf(2))
-  t.same(sent, [{ producer: 1, sequence: 0, values: ['a', 'b'] }, { producer: 1, sequence: 2, values: ['c'] }, { producer: 1, sequence: 2, values: ['d'] }])
+  t.same(sent, [
+    { producer: 1, sequence: 0, values: ['a', 'b'] },
+    { producer: 1, sequence: 2, values: ['c'] },
+    { producer: 1, sequence: 2, values: ['d'] }
+  ])
 })
 
 t.test('one bad message fails alone', async t => {
   const { client, sent } = await open(t, ({ values }) => {
     const badRecord = values.findIndex(value => value.startsWith('bad'))
-    return badRecord < 0 ? stored : { errorCode: ErrorCode.INVALID_RECORD, errorMessage: `no ${values[badRecord]}`, badRecord }
+    return badRecord < 0
+      ? stored
+      : { errorCode: ErrorCode.INVALID_RECORD, errorMessage: `no ${values[badRecord]}`, badRecord }
   })
-  const results = await Promise.allSettled(['a', 'bad 1', 'b', 'bad 2', 'c'].map(async value => (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id))
-  t.match(results, [{ value: idOf(0) }, { reason: { code: 'INVALID_RECORD', message: 'no bad 1' } }, { value: idOf(1) }, { reason: { message: 'no bad 2' } }, { value: idOf(2) }])
+  const results = await Promise.allSettled(
+    ['a', 'bad 1', 'b', 'bad 2', 'c'].map(async value =>
+      (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
+    )
+  )
+  t.match(results, [
+    { value: idOf(0) },
+    { reason: { code: 'INVALID_RECORD', message: 'no bad 1' } },
+    { value: idOf(1) },
+    { reason: { message: 'no bad 2' } },
+    { value: idOf(2) }
+  ])
   t.same(sent.map(({ values }) => values.length), [5, 4, 3])
 })
 
 t.test('a partition that has forgotten the producer gets the batch under a new one, once', async t => {
-  const { client, sent } = await open(t, (_sent, count) => [2, 4, 5].includes(count) ? { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER } : stored)
-  const put = async (value: string): Promise<string> => (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
+  const { client, sent } = await open(
+    t,
+    (_sent, count) => [2, 4, 5].includes(count) ? { errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER } : stored
+  )
+  const put = async (value: string): Promise<string> =>
+    (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
   await put('a')
   t.equal(await put('b'), idOf(1))
   await t.rejects(put('c'), { code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
   t.equal(await put('d'), idOf(2))
-  t.same(sent.map(({ producer, sequence, values }) => [producer, sequence, ...values]), [[1, 0, 'a'], [1, 1, 'b'], [2, 0, 'b'], [2, 1, 'c'], [3, 0, 'c'], [4, 0, 'd']])
+  t.same(sent.map(({ producer, sequence, values }) => [producer, sequence, ...values]), [
+    [1, 0, 'a'],
+    [1, 1, 'b'],
+    [2, 0, 'b'],
+    [2, 1, 'c'],
+    [3, 0, 'c'],
+    [4, 0, 'd']
+  ])
 })
 
 t.test('a leader that moves gets the same batch again; without any answer nobody knows, and the next batch begins anew', async t => {
-  const { client, sent } = await open(t, (_sent, count) => ({ errorCode: count === 1 || (count > 2 && sent[count - 1]!.values[0] === 'b') ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.NONE }))
-  const put = async (value: string): Promise<string> => (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
+  const { client, sent } = await open(t, (_sent, count) => ({
+    errorCode: count === 1 || (count > 2 && sent[count - 1]!.values[0] === 'b')
+      ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+      : ErrorCode.NONE
+  }))
+  const put = async (value: string): Promise<string> =>
+    (await client.delayedProducer().produceDelayed({ topic: 'orders', value }, 1)).id
   t.equal(await put('a'), idOf(0))
   t.same(sent[0], sent[1])
   await t.rejects(put('b'), { code: 'NOT_LEADER_OR_FOLLOWER', canRetry: true })

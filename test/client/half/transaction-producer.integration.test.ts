@@ -1,6 +1,15 @@
 /** The client for half messages, before brokers that run: their date is moved by the test. */
 import t, { type Test } from 'tap'
-import { type Broker, type CheckedMessage, RingMQ, RingMQError, type TransactionListener, type TransactionOptions, type TransactionProducer, TransactionState } from '../../../src/index.ts'
+import {
+  type Broker,
+  type CheckedMessage,
+  RingMQ,
+  RingMQError,
+  type TransactionListener,
+  type TransactionOptions,
+  type TransactionProducer,
+  TransactionState
+} from '../../../src/index.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import type { RawClient } from '../../broker/raw-client.ts'
 import { createTopic, messagesOf } from '../../broker/requests.ts'
@@ -15,14 +24,26 @@ t.setTimeout(600_000)
 
 const unknown = (): TransactionState => TransactionState.Unknown
 
-function open (t: Test, broker: Broker, listener: Partial<TransactionListener>, options: Partial<TransactionOptions> = {}): { client: RingMQ, producer: TransactionProducer } {
+function open (
+  t: Test,
+  broker: Broker,
+  listener: Partial<TransactionListener>,
+  options: Partial<TransactionOptions> = {}
+): { client: RingMQ, producer: TransactionProducer } {
   const client = new RingMQ({ brokers: [broker.address] })
   t.teardown(async () => await client.close())
-  const producer = client.transactionProducer({ group: 'shop', topics: ['orders'], onError: error => t.error(error), listener: { executeLocalTransaction: unknown, checkLocalTransaction: unknown, ...listener }, ...options })
+  const producer = client.transactionProducer({
+    group: 'shop',
+    topics: ['orders'],
+    onError: error => t.error(error),
+    listener: { executeLocalTransaction: unknown, checkLocalTransaction: unknown, ...listener },
+    ...options
+  })
   return { client, producer }
 }
 
-const valuesIn = async (client: RawClient): Promise<string[]> => (await messagesOf(client, 'orders')).map(([, value]) => value)
+const valuesIn = async (client: RawClient): Promise<string[]> =>
+  (await messagesOf(client, 'orders')).map(([, value]) => value)
 
 t.test('what the listener says of a transaction decides about its message', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
@@ -34,7 +55,10 @@ t.test('what the listener says of a transaction decides about its message', asyn
       return value as TransactionState
     }
   })
-  const committed = await producer.sendTransactional({ topic: 'orders', key: 'k', value: 'commit' }, { transactionId: 'order/1' })
+  const committed = await producer.sendTransactional(
+    { topic: 'orders', key: 'k', value: 'commit' },
+    { transactionId: 'order/1' }
+  )
   const rolledBack = await producer.sendTransactional({ topic: 'orders', value: 'rollback' })
   const open_ = await producer.sendTransactional({ topic: 'orders', value: 'unknown' })
   t.match(committed, { transactionId: 'order/1', state: 'commit', messageId: /^[0-9a-f]{8}-0-0$/ })
@@ -51,9 +75,15 @@ t.test('after a crash another producer of the group says what became of a transa
   const broker = await openBroker(t, { clock: 'manual' })
   const raw = await openClient(t, broker)
   await createTopic(raw, 'orders', 3)
-  const first = open(t, broker, { executeLocalTransaction: () => { throw new Error('a crash') } })
+  const first = open(t, broker, {
+    executeLocalTransaction: () => {
+      throw new Error('a crash')
+    }
+  })
   const message = { topic: 'orders', key: 'k', value: 'paid', headers: { source: 'web', none: null } }
-  await t.rejects(first.producer.sendTransactional(message, { transactionId: 'order-17', checkAfter: '10m' }), { message: 'a crash' })
+  await t.rejects(first.producer.sendTransactional(message, { transactionId: 'order-17', checkAfter: '10m' }), {
+    message: 'a crash'
+  })
   await first.client.close()
 
   const checked: Array<[string, CheckedMessage]> = []
@@ -68,8 +98,15 @@ t.test('after a crash another producer of the group says what became of a transa
   // The first check may go to the producer that has just left, and on a slow machine two can come within one step.
   const passes = async (): Promise<void> => await broker.clock.advance('1m')
   await until(async () => await passes().then(() => checked.length > 0))
-  t.match(checked[0], ['order-17', { topic: 'orders', key: Buffer.from('k'), value: Buffer.from('paid'), headers: { source: Buffer.from('web'), none: null } }])
-  await until(async () => await passes().then(async () => (await messagesOf(raw, 'orders', checked[0]![1].partition)).length === 1))
+  t.match(checked[0], ['order-17', {
+    topic: 'orders',
+    key: Buffer.from('k'),
+    value: Buffer.from('paid'),
+    headers: { source: Buffer.from('web'), none: null }
+  }])
+  await until(async () =>
+    await passes().then(async () => (await messagesOf(raw, 'orders', checked[0]![1].partition)).length === 1)
+  )
   t.equal(checked[1]![1].checks, checked[0]![1].checks + 1)
 })
 
@@ -94,28 +131,53 @@ t.test('wrong values are refused in words', async t => {
   t.teardown(async () => await client.close())
   const listener = { executeLocalTransaction: unknown, checkLocalTransaction: unknown }
   const good = { group: 'shop', topics: ['orders'], listener, onError: () => {} }
-  for (const options of [undefined, {}, { ...good, group: 'my shop' }, { ...good, topics: [] }, { ...good, topics: 'orders' }, { ...good, listener: {} }, { ...good, listner: 1 }] as any[]) {
+  for (const options of [
+    undefined,
+    {},
+    { ...good, group: 'my shop' },
+    { ...good, topics: [] },
+    { ...good, topics: 'orders' },
+    { ...good, listener: {} },
+    { ...good, listner: 1 }
+  ] as any[]) {
     t.throws(() => client.transactionProducer(options), { name: 'RingMQError', code: 'INVALID_ARGUMENT' })
   }
   const producer = client.transactionProducer(good)
   const refused = async (message: object, options?: object): Promise<void> => {
-    await t.rejects(producer.sendTransactional({ topic: 'orders', value: 'x', ...message }, options), new RingMQError('INVALID_ARGUMENT', '').constructor)
+    await t.rejects(
+      producer.sendTransactional({ topic: 'orders', value: 'x', ...message }, options),
+      new RingMQError('INVALID_ARGUMENT', '').constructor
+    )
   }
   await refused({ topic: 'others' })
   await refused({ value: 7 })
   await refused({}, { transactionId: '' })
   await refused({}, { transactionId: 'x'.repeat(251) })
   await refused({}, { checkAfter: 'soon' })
-  await t.rejects(producer.sendTransactional({ topic: 'orders', value: 'x' }, { transactionID: 'order-17' } as never), { code: 'INVALID_ARGUMENT', message: 'there is no option transactionID; did you mean transactionId?' })
+  await t.rejects(producer.sendTransactional({ topic: 'orders', value: 'x' }, { transactionID: 'order-17' } as never), {
+    code: 'INVALID_ARGUMENT',
+    message: 'there is no option transactionID; did you mean transactionId?'
+  })
   await t.rejects(producer.commit('order-17'), { code: 'INVALID_ARGUMENT' })
 })
 
 t.test('brokers come and go, and consumers get exactly what was committed, once', async t => {
   const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3 })
-  const cluster = new Cluster({ brokers: [...brokers.running.values()].map(({ address }) => parseAddress(address)!), timeoutMs: 30_000 })
+  const cluster = new Cluster({
+    brokers: [...brokers.running.values()].map(({ address }) => parseAddress(address)!),
+    timeoutMs: 30_000
+  })
   t.teardown(() => cluster.close())
-  const settings = [{ name: 'ringmq.half.timeout.ms', value: '300' }, { name: 'ringmq.half.check.interval.ms', value: '300' }, { name: 'ringmq.half.check.max', value: '1000' }]
-  await retrying(30_000, async () => await cluster.createTopic('orders', 3, 3, settings), error => error instanceof RingMQError && error.canRetry)
+  const settings = [
+    { name: 'ringmq.half.timeout.ms', value: '300' },
+    { name: 'ringmq.half.check.interval.ms', value: '300' },
+    { name: 'ringmq.half.check.max', value: '1000' }
+  ]
+  await retrying(
+    30_000,
+    async () => await cluster.createTopic('orders', 3, 3, settings),
+    error => error instanceof RingMQError && error.canRetry
+  )
   const client = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address) })
   t.teardown(async () => await client.close())
 
@@ -147,7 +209,9 @@ t.test('brokers come and go, and consumers get exactly what was committed, once'
       progress.sent++
     }
   }))
-  sending.catch(() => { progress.isDone = true })
+  sending.catch(() => {
+    progress.isDone = true
+  })
   for (const index of [1, 2]) {
     const before = progress.sent
     await until(() => progress.isDone || progress.sent > before + 100)
@@ -162,10 +226,15 @@ t.test('brokers come and go, and consumers get exactly what was committed, once'
 
   const committed = [...transactions].filter(([, state]) => state === 'commit').map(([id]) => id).sort()
   const read = async (): Promise<string[]> => {
-    const { offsets } = await cluster.topicWithOffsets('orders', ({ partitions }) => partitions.map(({ index }) => index))
+    const { offsets } = await cluster.topicWithOffsets(
+      'orders',
+      ({ partitions }) => partitions.map(({ index }) => index)
+    )
     const positions = Array.from(offsets, ([partition, { start, end }]) => ({ partition, offset: start, end }))
     const values: string[] = []
-    for await (const batches of readBatches(cluster, 'orders', positions, AbortSignal.timeout(60_000))) values.push(...Array.from(messagesIn(batches), ({ value }) => Buffer.from(value!).toString()))
+    for await (const batches of readBatches(cluster, 'orders', positions, AbortSignal.timeout(60_000))) {
+      values.push(...Array.from(messagesIn(batches), ({ value }) => Buffer.from(value!).toString()))
+    }
     return values.sort()
   }
   await until(async () => (await read()).length >= committed.length)

@@ -12,31 +12,58 @@ import { serveApis, serveJobs } from '../kit.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-interface Opened { readonly cluster: Cluster, readonly jobs: JobClient }
+interface Opened {
+  readonly cluster: Cluster
+  readonly jobs: JobClient
+}
 
 function open (t: Test, ...brokers: readonly Broker[]): Opened {
-  const cluster = new Cluster({ brokers: brokers.map(({ address }) => parseAddress(address)!), timeoutMs: 60_000, answerMs: 10_000 })
+  const cluster = new Cluster({
+    brokers: brokers.map(({ address }) => parseAddress(address)!),
+    timeoutMs: 60_000,
+    answerMs: 10_000
+  })
   t.teardown(() => cluster.close())
   return { cluster, jobs: new JobClient(cluster) }
 }
 
-const newJob = (tube: string, more: Partial<NewJob> = {}): NewJob => ({ tube, body: Buffer.from(`of ${tube}`), priority: 1024, delayMs: 0, ttrMs: 3_600_000, ...more })
+const newJob = (tube: string, more: Partial<NewJob> = {}): NewJob => ({
+  tube,
+  body: Buffer.from(`of ${tube}`),
+  priority: 1024,
+  delayMs: 0,
+  ttrMs: 3_600_000,
+  ...more
+})
 const deleted = (id: number, token: number): JobToFinish => ({ id, token, to: 'deleted' })
 
 t.test('jobs are put, seen, reserved and finished', async t => {
   const { jobs } = open(t, await openBroker(t))
   t.same(await jobs.tubes(), [], 'nobody has used the queue yet')
-  t.match(await jobs.put([newJob('a'), newJob('a', { priority: 1 }), newJob('b', { delayMs: 60_000 })]), [{ id: 1 }, { id: 2 }, { id: 3 }])
+  t.match(await jobs.put([newJob('a'), newJob('a', { priority: 1 }), newJob('b', { delayMs: 60_000 })]), [
+    { id: 1 },
+    { id: 2 },
+    { id: 3 }
+  ])
   t.match(await jobs.find(2), { id: 2, tube: 'a', state: 'ready', priority: 1, body: Buffer.from('of a') })
   t.match(await jobs.first('b', 'delayed', 1), [{ id: 3 }])
   t.match(await jobs.first('a', 'ready', 9), [{ id: 2, state: 'ready' }, { id: 1, body: Buffer.from('of a') }])
   t.equal(await jobs.find(9), undefined)
-  t.match(await jobs.reserve(['a', 'b'], { token: 7, limit: 5 }), [{ id: 2, attempts: 1, ttrMs: 3_600_000 }, { id: 1, body: Buffer.from('of a') }])
+  t.match(await jobs.reserve(['a', 'b'], { token: 7, limit: 5 }), [
+    { id: 2, attempts: 1, ttrMs: 3_600_000 },
+    { id: 1, body: Buffer.from('of a') }
+  ])
   t.same(await jobs.reserve(['a', 'b'], { token: 8 }), [])
   t.match(await jobs.reserveOne(3, 9), { id: 3, tube: 'b' })
   t.equal(await jobs.reserveOne(1, 10), undefined, 'somebody has it')
-  t.match(await jobs.finish([deleted(2, 7), { id: 1, token: 7, to: 'buried', priority: 5 }, deleted(3, 8), { id: 3, token: 9, to: 'extended' }]),
-    [{ isDone: true, isRepeated: false }, { isDone: true }, { isDone: false }, { isDone: true }])
+  t.match(
+    await jobs.finish([deleted(2, 7), { id: 1, token: 7, to: 'buried', priority: 5 }, deleted(3, 8), {
+      id: 3,
+      token: 9,
+      to: 'extended'
+    }]),
+    [{ isDone: true, isRepeated: false }, { isDone: true }, { isDone: false }, { isDone: true }]
+  )
   t.match(await jobs.finish([deleted(2, 7)]), [{ isDone: true, isRepeated: true }])
   t.match(await jobs.tubes('a'), [{ name: 'a', buried: 1, ready: 0 }])
   t.equal(await jobs.kick('a', 10), 1)
@@ -48,8 +75,14 @@ t.test('jobs are put, seen, reserved and finished', async t => {
 
 t.test('of jobs with the same id of their own there is one', async t => {
   const { jobs } = open(t, await openBroker(t))
-  t.same(await jobs.put([newJob('a', { uniqueId: 'x' }), newJob('a')]), [{ id: 1, isNew: true }, { id: 2, isNew: true }])
-  t.same(await jobs.put([newJob('a', { uniqueId: 'y' }), newJob('a', { uniqueId: 'x' }), newJob('b', { uniqueId: 'x' })]), [{ id: 3, isNew: true }, { id: 1, isNew: false }, { id: 4, isNew: true }])
+  t.same(await jobs.put([newJob('a', { uniqueId: 'x' }), newJob('a')]), [
+    { id: 1, isNew: true },
+    { id: 2, isNew: true }
+  ])
+  t.same(
+    await jobs.put([newJob('a', { uniqueId: 'y' }), newJob('a', { uniqueId: 'x' }), newJob('b', { uniqueId: 'x' })]),
+    [{ id: 3, isNew: true }, { id: 1, isNew: false }, { id: 4, isNew: true }]
+  )
 })
 
 t.test('a request that waits gets a job as soon as it is put, and holds up nobody', async t => {
@@ -65,7 +98,11 @@ t.test('so many requests may wait, and no more; their connections are used again
   const { jobs } = open(t, broker)
   for (let round = 1; round <= 2; round++) {
     const ending = new AbortController()
-    const waiting = Array.from({ length: 1000 }, async (_, index) => await jobs.reserve(['a'], { token: 1000 * round + index, waitMs: 3_600_000, signal: ending.signal }))
+    const waiting = Array.from(
+      { length: 1000 },
+      async (_, index) =>
+        await jobs.reserve(['a'], { token: 1000 * round + index, waitMs: 3_600_000, signal: ending.signal })
+    )
     await t.rejects(jobs.reserve(['a'], { token: 1, waitMs: 1 }), { code: 'TOO_MANY_WAITING', canRetry: true })
     await until(async () => (await jobs.tubes('a'))[0]?.waiting === 1000)
     t.match(await (await fetch(`http://${broker.address}/metrics`)).text(), /^ringmq_connections\S* 100[1-3]$/m)
@@ -89,7 +126,11 @@ t.test('a wait is ended by its signal, or by the end of the client: jobs go to o
   await until(async () => (await jobs.tubes('a')).length === 0)
   await jobs.put([newJob('a')])
   t.match(await jobs.reserve(['a'], { token: 3 }), [{ id: 1, attempts: 1 }])
-  t.same(await jobs.reserve(['a'], { token: 4, waitMs: 3_600_000, signal: AbortSignal.abort() }), [], 'it need not begin')
+  t.same(
+    await jobs.reserve(['a'], { token: 4, waitMs: 3_600_000, signal: AbortSignal.abort() }),
+    [],
+    'it need not begin'
+  )
 })
 
 t.test('a client leaves at the moment at which its job comes: the job does not wait for its TTR', async t => {
@@ -126,21 +167,35 @@ t.test('after an answer was lost, a put is sent again only with ids of its own, 
 })
 
 t.test('a broker without a job queue is named', async t => {
-  const address = await serveApis(t, api => api === 'metadata'
-    ? { brokers: [{ nodeId: 1, ...address }], controllerId: 1, topics: [] }
-    : api === 'apiVersions' ? { errorCode: 0, apiKeys: [] } : 'end')
+  const address = await serveApis(t, api =>
+    api === 'metadata'
+      ? { brokers: [{ nodeId: 1, ...address }], controllerId: 1, topics: [] }
+      : api === 'apiVersions'
+      ? { errorCode: 0, apiKeys: [] }
+      : 'end')
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
-  await t.rejects(new JobClient(cluster).tubes(), { code: 'UNSUPPORTED_VERSION', message: /has no job queue: it is not RingMQ, or an earlier version/ })
+  await t.rejects(new JobClient(cluster).tubes(), {
+    code: 'UNSUPPORTED_VERSION',
+    message: /has no job queue: it is not RingMQ, or an earlier version/
+  })
 })
 
 t.test('a cluster whose brokers cannot have the queue made says why', async t => {
-  const address = await serveApis(t, api => api === 'metadata'
-    ? { brokers: [{ nodeId: 1, ...address }], controllerId: 1, topics: [{ errorCode: 3, name: '__jobs', partitions: [] }] }
-    : { errorCode: 35, errorMessage: '__jobs needs feature level 4' })
+  const address = await serveApis(t, api =>
+    api === 'metadata'
+      ? {
+        brokers: [{ nodeId: 1, ...address }],
+        controllerId: 1,
+        topics: [{ errorCode: 3, name: '__jobs', partitions: [] }]
+      }
+      : { errorCode: 35, errorMessage: '__jobs needs feature level 4' })
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
-  await t.rejects(new JobClient(cluster).tubes(), { code: 'UNSUPPORTED_VERSION', message: '__jobs needs feature level 4' })
+  await t.rejects(new JobClient(cluster).tubes(), {
+    code: 'UNSUPPORTED_VERSION',
+    message: '__jobs needs feature level 4'
+  })
 })
 
 t.test('the leader of the jobs changes: workers wait on, and jobs are put through any broker', async t => {

@@ -13,7 +13,14 @@ t.test('requests leave a silent leader when a replica names another one', async 
   const job = { id: 7, tube: 'a', priority: 0, ttrMs: 1, attempts: 1, body: new Uint8Array(0) }
   const answer = (node: number, api: string): object => {
     if (api === 'metadata' && (node === leaderId || node !== 1)) {
-      const partition = { errorCode: 0, index: 0, leaderId, leaderEpoch: leaderId, replicaNodes: [1, 2], isrNodes: [1, 2] }
+      const partition = {
+        errorCode: 0,
+        index: 0,
+        leaderId,
+        leaderEpoch: leaderId,
+        replicaNodes: [1, 2],
+        isrNodes: [1, 2]
+      }
       return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
     }
     if (node === 2) return { errorCode: 0, jobs: [job] }

@@ -6,7 +6,10 @@ const turn = async (): Promise<void> => await new Promise(resolve => setImmediat
 
 t.test('what comes in one turn travels together, and what comes meanwhile in the next batch', async t => {
   const sent: Array<{ batch: number[], answer: (text: string) => void }> = []
-  const lane = new Lane<number[], string>(() => [], async batch => await new Promise(resolve => sent.push({ batch: [...batch], answer: resolve })))
+  const lane = new Lane<number[], string>(
+    () => [],
+    async batch => await new Promise(resolve => sent.push({ batch: [...batch], answer: resolve }))
+  )
   const call = async (number: number): Promise<string> => {
     const { batch, answered } = lane.filling
     const index = batch.push(number) - 1
@@ -40,14 +43,21 @@ t.test('full batches leave one after the other, and a failure is of one batch', 
   const loads = [lane.filling, lane.next(), lane.next()]
   for (const [i, { batch }] of loads.entries()) batch.name = i + 1
   t.equal(lane.filling, loads[2], 'the last one fills')
-  t.match(await Promise.allSettled(loads.map(({ answered }) => answered)), [{ value: 1 }, { reason: { message: 'two' } }, { value: 3 }])
+  t.match(await Promise.allSettled(loads.map(({ answered }) => answered)), [
+    { value: 1 },
+    { reason: { message: 'two' } },
+    { value: 3 }
+  ])
   t.same(sent, [1, 2, 3])
 })
 
 t.test('of too many lanes those without work are dropped, and somebody is told', async t => {
   let dropped = 0
-  const lanes = new Lanes<number[], number>(() => { dropped++ })
-  const open = (): Lane<number[], number> => new Lane<number[], number>(() => [], async () => await new Promise(() => {}))
+  const lanes = new Lanes<number[], number>(() => {
+    dropped++
+  })
+  const open = (): Lane<number[], number> =>
+    new Lane<number[], number>(() => [], async () => await new Promise(() => {}))
   const busy = lanes.add('busy', 3, open())
   t.ok(busy.filling)
   for (let i = 0; i < 9999; i++) lanes.add(`t${i >> 3}`, i & 7, open())

@@ -5,12 +5,28 @@ import { BatchBuilder } from '../../../src/client/producer/batch-builder.ts'
 import { HeaderBlock } from '../../../src/client/producer/header-block.ts'
 import { messagesIn } from '../../../src/client/reader/topic-reader.ts'
 import { Codec } from '../../../src/record/compression.ts'
-import { BatchFault, baseSequenceOf, codecOf, maxTimestampOf, producerIdOf, recordCountOf, validateBatch } from '../../../src/record/record-batch.ts'
+import {
+  BatchFault,
+  baseSequenceOf,
+  codecOf,
+  maxTimestampOf,
+  producerIdOf,
+  recordCountOf,
+  validateBatch
+} from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 
 const bytes = fc.uint8Array({ maxLength: 200 })
-const header = fc.record({ key: fc.string({ unit: 'grapheme', maxLength: 40 }), value: fc.option(fc.oneof(bytes, fc.string({ unit: 'grapheme', maxLength: 300 }))) })
-const record = fc.record({ key: fc.option(bytes), value: fc.option(fc.oneof(bytes, fc.string({ unit: 'grapheme', maxLength: 100 }))), laterMs: fc.nat(100_000), headers: fc.array(header, { maxLength: 5 }) })
+const header = fc.record({
+  key: fc.string({ unit: 'grapheme', maxLength: 40 }),
+  value: fc.option(fc.oneof(bytes, fc.string({ unit: 'grapheme', maxLength: 300 })))
+})
+const record = fc.record({
+  key: fc.option(bytes),
+  value: fc.option(fc.oneof(bytes, fc.string({ unit: 'grapheme', maxLength: 100 }))),
+  laterMs: fc.nat(100_000),
+  headers: fc.array(header, { maxLength: 5 })
+})
 
 t.test('a batch is byte for byte what the plain builder makes', async t => {
   t.doesNotThrow(() => fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 50 }), records => {
@@ -24,7 +40,12 @@ t.test('a batch is byte for byte what the plain builder makes', async t => {
       builder.append(key, value, times.at(-1)!, block)
     }
     const plain = buildBatch({
-      records: records.map(({ key, value, headers }, i) => ({ key, value, headers, timestampDelta: times[i]! - times[0]! })),
+      records: records.map(({ key, value, headers }, i) => ({
+        key,
+        value,
+        headers,
+        timestampDelta: times[i]! - times[0]!
+      })),
       timestamp: times[0]!,
       producerId: 77,
       producerEpoch: 3,
@@ -35,23 +56,29 @@ t.test('a batch is byte for byte what the plain builder makes', async t => {
 })
 
 t.test('a batch can be split anywhere', async t => {
-  t.doesNotThrow(() => fc.assert(fc.property(fc.array(record, { minLength: 2, maxLength: 20 }), fc.nat(), (records, seed) => {
-    const builder = new BatchBuilder(1_000_000)
-    const block = new HeaderBlock()
-    for (const { key, value, laterMs, headers } of records) {
-      block.clear()
-      for (const { key, value } of headers) block.add(key, value)
-      builder.append(key, value, 1_700_000_000_000 + (laterMs - 50_000) * 20_000, block)
-    }
-    const messagesOf = (part: BatchBuilder): unknown[] => {
-      const bytes = Buffer.from(part.finish(Codec.none, undefined, 0))
-      return Array.from(messagesIn({ partition: 0, offset: 0, end: Infinity, bytes }), ({ offset, ...message }) => message)
-    }
-    if (builder.count === 1) return true
-    const count = 1 + seed % (builder.count - 1)
-    const [first, second] = builder.split(count)
-    return first.count === count && isDeepStrictEqual([...messagesOf(first), ...messagesOf(second)], messagesOf(builder))
-  })))
+  t.doesNotThrow(() =>
+    fc.assert(fc.property(fc.array(record, { minLength: 2, maxLength: 20 }), fc.nat(), (records, seed) => {
+      const builder = new BatchBuilder(1_000_000)
+      const block = new HeaderBlock()
+      for (const { key, value, laterMs, headers } of records) {
+        block.clear()
+        for (const { key, value } of headers) block.add(key, value)
+        builder.append(key, value, 1_700_000_000_000 + (laterMs - 50_000) * 20_000, block)
+      }
+      const messagesOf = (part: BatchBuilder): unknown[] => {
+        const bytes = Buffer.from(part.finish(Codec.none, undefined, 0))
+        return Array.from(
+          messagesIn({ partition: 0, offset: 0, end: Infinity, bytes }),
+          ({ offset, ...message }) => message
+        )
+      }
+      if (builder.count === 1) return true
+      const count = 1 + seed % (builder.count - 1)
+      const [first, second] = builder.split(count)
+      return first.count === count &&
+        isDeepStrictEqual([...messagesOf(first), ...messagesOf(second)], messagesOf(builder))
+    }))
+  )
 })
 
 t.test('every codec comes back', async t => {

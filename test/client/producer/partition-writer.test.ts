@@ -25,8 +25,15 @@ class Partition {
   namesBad = true
 
   /** Stores a batch unless it is there, as the broker does. */
-  append (records: Uint8Array): { errorCode: number, baseOffset: number, recordErrors?: Array<{ batchIndex: number, message: string }> } {
-    const [id, epoch, sequence, delta] = [producerIdOf(records, 0), producerEpochOf(records, 0), baseSequenceOf(records, 0), lastOffsetDeltaOf(records, 0)]
+  append (
+    records: Uint8Array
+  ): { errorCode: number, baseOffset: number, recordErrors?: Array<{ batchIndex: number, message: string }> } {
+    const [id, epoch, sequence, delta] = [
+      producerIdOf(records, 0),
+      producerEpochOf(records, 0),
+      baseSequenceOf(records, 0),
+      lastOffsetDeltaOf(records, 0)
+    ]
     const check = id < 0 ? { kind: 'next' as const } : this.producers.check(id, epoch, sequence, delta)
     if (check.kind === 'duplicate') return { errorCode: ErrorCode.NONE, baseOffset: check.baseOffset }
     if (check.kind === 'old-epoch') return { errorCode: ErrorCode.INVALID_PRODUCER_EPOCH, baseOffset: -1 }
@@ -34,7 +41,13 @@ class Partition {
     const values = valuesOf(records)
     if (values.length > this.messagesMax) return { errorCode: ErrorCode.MESSAGE_TOO_LARGE, baseOffset: -1 }
     const bad = values.findIndex(value => value.startsWith('bad'))
-    if (bad >= 0) return { errorCode: ErrorCode.INVALID_RECORD, baseOffset: -1, recordErrors: this.namesBad ? [{ batchIndex: bad, message: `no ${values[bad]}` }] : [] }
+    if (bad >= 0) {
+      return {
+        errorCode: ErrorCode.INVALID_RECORD,
+        baseOffset: -1,
+        recordErrors: this.namesBad ? [{ batchIndex: bad, message: `no ${values[bad]}` }] : []
+      }
+    }
     const baseOffset = this.values.length
     if (id >= 0) this.producers.update(id, epoch, sequence, baseOffset, delta, 0)
     this.values.push(...values)
@@ -44,7 +57,12 @@ class Partition {
 }
 
 /** @param fault  asked for each batch, by how many came before */
-async function open (t: Test, fault: (count: number) => Fault, options: ProducerOptions = {}, timeoutMs = 30_000): Promise<{ partition: Partition, client: RingMQ, send: (value: string) => Promise<number> }> {
+async function open (
+  t: Test,
+  fault: (count: number) => Fault,
+  options: ProducerOptions = {},
+  timeoutMs = 30_000
+): Promise<{ partition: Partition, client: RingMQ, send: (value: string) => Promise<number> }> {
   const partition = new Partition()
   let producers = 0
   const address = await serveApis(t, (api, request) => {
@@ -52,7 +70,9 @@ async function open (t: Test, fault: (count: number) => Fault, options: Producer
     if (known !== undefined) return known
     const failure = fault(partition.batches++)
     if (failure === 'lost') return 'end'
-    const answer = (result: object): object => ({ topics: [{ name: 'orders', partitions: [{ index: 0, errorMessage: null, ...result }] }] })
+    const answer = (result: object): object => ({
+      topics: [{ name: 'orders', partitions: [{ index: 0, errorMessage: null, ...result }] }]
+    })
     const deposed = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, baseOffset: -1 }
     if (failure === 'refused') return answer(deposed)
     const result = partition.append(request.topics[0].partitions[0].records)
@@ -72,16 +92,26 @@ t.test('whatever fails, each message is stored once and in order, and bad ones a
   for (const seed of testSeeds(8)) {
     const chance = seededChance(seed)
     const faults: Fault[] = ['lost', 'refused', 'unanswered', 'deposed']
-    const { partition, send } = await open(t, () => chance.next() < 0.2 ? faults[Math.floor(chance.next() * faults.length)] : undefined, small)
+    const { partition, send } = await open(
+      t,
+      () => chance.next() < 0.2 ? faults[Math.floor(chance.next() * faults.length)] : undefined,
+      small
+    )
     const badShare = seed % 2 === 0 ? 0.05 : 0
     const values = names(100).map(name => chance.next() < badShare ? `bad ${name}` : name)
     const results = await Promise.allSettled(values.map(send))
     const isStored = (_value: string, i: number): boolean => results[i]!.status === 'fulfilled'
-    const isUnknown = (_value: string, i: number): boolean => results[i]!.status === 'rejected' && (results[i] as PromiseRejectedResult).reason.code === 'OUTCOME_UNKNOWN'
+    const isUnknown = (_value: string, i: number): boolean =>
+      results[i]!.status === 'rejected' && (results[i] as PromiseRejectedResult).reason.code === 'OUTCOME_UNKNOWN'
     const unknown = new Set(values.filter(isUnknown))
     t.same(partition.values.filter(value => !unknown.has(value)), values.filter(isStored), `seed ${seed}`)
     t.equal(new Set(partition.values).size, partition.values.length, 'none is there twice')
-    t.same(values.filter(isStored).map(value => partition.values.indexOf(value)), results.filter(({ status }) => status === 'fulfilled').map(result => (result as PromiseFulfilledResult<number>).value))
+    t.same(
+      values.filter(isStored).map(value => partition.values.indexOf(value)),
+      results.filter(({ status }) => status === 'fulfilled').map(result =>
+        (result as PromiseFulfilledResult<number>).value
+      )
+    )
     if (badShare === 0) t.equal(partition.values.length, values.length)
     else t.notOk(partition.values.some(value => value.startsWith('bad')))
   }
@@ -102,7 +132,9 @@ t.test('a bad message fails alone, and the others keep their order', async t => 
   t.same(partition.values, values.filter(value => !value.startsWith('bad')))
   t.match(results[20], { reason: { code: 'INVALID_RECORD', canRetry: false } })
   t.same(results.filter(({ status }) => status === 'rejected').length, 2)
-  for (const [i, result] of results.entries()) if (result.status === 'fulfilled') t.equal(partition.values[result.value], values[i])
+  for (const [i, result] of results.entries()) {
+    if (result.status === 'fulfilled') t.equal(partition.values[result.value], values[i])
+  }
   t.same([...partition.epochs], [0], 'nothing was in doubt')
 })
 
@@ -144,7 +176,12 @@ t.test('a partition that has forgotten the producer gets the batch in the next e
 t.test('without an answer in time nobody knows, and what comes later goes on', async t => {
   let isSilent = true
   const { partition, send } = await open(t, () => isSilent ? 'unanswered' : undefined, {}, 500)
-  await t.rejects(send('a'), { code: 'OUTCOME_UNKNOWN', canRetry: false, message: /^partition 0 of topic orders did not confirm/, cause: { code: 'ENDED' } })
+  await t.rejects(send('a'), {
+    code: 'OUTCOME_UNKNOWN',
+    canRetry: false,
+    message: /^partition 0 of topic orders did not confirm/,
+    cause: { code: 'ENDED' }
+  })
   isSilent = false
   t.equal(await send('b'), 1)
   t.same(partition.values, ['a', 'b'])
@@ -152,10 +189,16 @@ t.test('without an answer in time nobody knows, and what comes later goes on', a
 })
 
 t.test('an answer that does not say what became of the batch leaves it open', async t => {
-  for (const topics of [[], [{ name: 'orders', partitions: [{ index: 0, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, baseOffset: -1 }] }]]) {
+  for (const topics of [
+    [],
+    [{ name: 'orders', partitions: [{ index: 0, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, baseOffset: -1 }] }]
+  ]) {
     const address = await serveApis(t, api => leaderAnswer(api, address, () => 1) ?? { topics })
     const client = new RingMQ({ brokers: `${address.host}:${address.port}` })
-    await t.rejects(client.producer().send({ topic: 'orders', value: 'a' }), { code: 'OUTCOME_UNKNOWN', cause: { code: 'UNKNOWN_SERVER_ERROR' } })
+    await t.rejects(client.producer().send({ topic: 'orders', value: 'a' }), {
+      code: 'OUTCOME_UNKNOWN',
+      cause: { code: 'UNKNOWN_SERVER_ERROR' }
+    })
     await client.close()
   }
 })

@@ -9,7 +9,10 @@ t.setTimeout(300_000)
 
 t.test('while brokers go and come back, each message is stored once, and in order by its key or group', async t => {
   const brokers = await Brokers.three(t, { logFlush: 'os', defaultReplicationFactor: 3, numPartitions: 3 })
-  const client = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address), timeoutMs: 120_000 })
+  const client = new RingMQ({
+    brokers: [...brokers.running.values()].map(({ address }) => address),
+    timeoutMs: 120_000
+  })
   t.teardown(async () => await client.close())
   const producer = client.producer({ batchBytes: 2000 })
   const ordered = client.orderedProducer({ batchBytes: 2000 })
@@ -28,11 +31,17 @@ t.test('while brokers go and come back, each message is stored once, and in orde
     }
     return { topic, key, values }
   }
-  const written = Promise.all(Object.keys(senders).flatMap(topic => ['a', 'b', 'c', 'd', 'e', 'f'].map(async key => await write(topic, key))))
-  written.catch(() => { progress.isDone = true })
+  const written = Promise.all(
+    Object.keys(senders).flatMap(topic => ['a', 'b', 'c', 'd', 'e', 'f'].map(async key => await write(topic, key)))
+  )
+  written.catch(() => {
+    progress.isDone = true
+  })
   const goesOn = async (): Promise<void> => {
     const before = { ...progress.sent }
-    await until(() => progress.isDone || Object.keys(senders).every(topic => progress.sent[topic]! > before[topic]! + 500))
+    await until(() =>
+      progress.isDone || Object.keys(senders).every(topic => progress.sent[topic]! > before[topic]! + 500)
+    )
   }
   await goesOn()
   await brokers.stop(1)
@@ -45,6 +54,8 @@ t.test('while brokers go and come back, each message is stored once, and in orde
   const all = await written
   for (const name of Object.keys(senders)) {
     const records = await recordsIn(brokers.running.get(0)!.address, name)
-    for (const { key, values } of all.filter(({ topic }) => topic === name)) t.same(records.filter(record => record.key === key).map(({ value }) => value), values, `${name} ${key}`)
+    for (const { key, values } of all.filter(({ topic }) => topic === name)) {
+      t.same(records.filter(record => record.key === key).map(({ value }) => value), values, `${name} ${key}`)
+    }
   }
 })

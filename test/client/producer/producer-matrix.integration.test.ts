@@ -18,9 +18,16 @@ interface Subject {
   readonly takesSignal?: true
 }
 
-const committing: TransactionListener = { executeLocalTransaction: () => 'commit', checkLocalTransaction: () => 'unknown' }
-const halfProducer = (client: RingMQ, topic: string, listener: Partial<TransactionListener> = {}, onError = (_: unknown): void => {}) =>
-  client.transactionProducer({ group: topic, topics: [topic], listener: { ...committing, ...listener }, onError })
+const committing: TransactionListener = {
+  executeLocalTransaction: () => 'commit',
+  checkLocalTransaction: () => 'unknown'
+}
+const halfProducer = (
+  client: RingMQ,
+  topic: string,
+  listener: Partial<TransactionListener> = {},
+  onError = (_: unknown): void => {}
+) => client.transactionProducer({ group: topic, topics: [topic], listener: { ...committing, ...listener }, onError })
 
 async function valuesIn (client: RingMQ, topic: string): Promise<string[]> {
   await until(async () => (await client.delayedProducer().stats({ topic })).pending === 0)
@@ -35,16 +42,29 @@ async function valuesIn (client: RingMQ, topic: string): Promise<string[]> {
 
 const subjects: Readonly<Record<string, Subject>> = {
   send: { call: (client, topic, value) => client.producer().send({ topic, value }), unanswered: 'OUTCOME_UNKNOWN' },
-  sendBatch: { call: (client, topic, value) => client.producer().sendBatch([{ topic, value }]), unanswered: 'OUTCOME_UNKNOWN' },
-  sendWithDelay: { call: (client, topic, value) => client.producer().send({ topic, value, delay: 1 }), unanswered: 'TIMEOUT' },
+  sendBatch: {
+    call: (client, topic, value) => client.producer().sendBatch([{ topic, value }]),
+    unanswered: 'OUTCOME_UNKNOWN'
+  },
+  sendWithDelay: {
+    call: (client, topic, value) => client.producer().send({ topic, value, delay: 1 }),
+    unanswered: 'TIMEOUT'
+  },
   transaction: {
-    call: (client, topic, value, signal) => client.producer({ transactionalId: topic }).transaction(tx => { tx.send({ topic, value }) }, { signal }),
+    call: (client, topic, value, signal) =>
+      client.producer({ transactionalId: topic }).transaction(tx => {
+        tx.send({ topic, value })
+      }, { signal }),
     unanswered: 'TIMEOUT',
     takesSignal: true
   },
-  ordered: { call: (client, topic, value) => client.orderedProducer().sendSingleOrderedMessage(topic, 'anna', null, value), unanswered: 'OUTCOME_UNKNOWN' },
+  ordered: {
+    call: (client, topic, value) => client.orderedProducer().sendSingleOrderedMessage(topic, 'anna', null, value),
+    unanswered: 'OUTCOME_UNKNOWN'
+  },
   delayed: {
-    call: (client, topic, value, signal) => client.delayedProducer().produceDelayedAfter({ topic, value }, 1, { signal }),
+    call: (client, topic, value, signal) =>
+      client.delayedProducer().produceDelayedAfter({ topic, value }, 1, { signal }),
     unanswered: 'TIMEOUT',
     takesSignal: true
   },
@@ -69,12 +89,14 @@ const subjects: Readonly<Record<string, Subject>> = {
   adminGroups: { call: client => client.admin().listGroups(), effects: null, unanswered: 'TIMEOUT' },
   adminChange: {
     call: (client, topic, value) => client.admin().createTopic({ name: `${topic}-${value}` }),
-    effects: async (client, topic, value) => (await client.admin().listTopics()).filter(({ name }) => name === `${topic}-${value}`).length,
+    effects: async (client, topic, value) =>
+      (await client.admin().listTopics()).filter(({ name }) => name === `${topic}-${value}`).length,
     unanswered: 'TIMEOUT'
   }
 }
 
-const outcomeOf = (call: Promise<unknown>): Promise<string> => call.then(() => 'done', (error: RingMQError) => error.name === 'AbortError' ? 'aborted' : error.code)
+const outcomeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(() => 'done', (error: RingMQError) => error.name === 'AbortError' ? 'aborted' : error.code)
 const each = <T>(value: (subject: Subject) => T): Record<string, T> =>
   Object.fromEntries(Object.entries(subjects).map(([name, subject]) => [name, value(subject)]))
 const allDone = each(() => 'done')
@@ -92,7 +114,10 @@ class Stage {
   }
 
   /** @param isUsed  each client has made its call before, so it has its connections and knows its topic */
-  static async open (t: Test, { timeoutMs = '2m', isUsed = true }: { timeoutMs?: Duration, isUsed?: boolean } = {}): Promise<Stage> {
+  static async open (
+    t: Test,
+    { timeoutMs = '2m', isUsed = true }: { timeoutMs?: Duration, isUsed?: boolean } = {}
+  ): Promise<Stage> {
     const stage = new Stage(t, (await openProxiedBroker(t)).proxy)
     const admin = stage.connect().admin()
     for (const name of Object.keys(subjects)) {
@@ -111,13 +136,18 @@ class Stage {
 
   /** Makes the call of each subject before it first waits. */
   async call (value: string, signal?: AbortSignal): Promise<Record<string, string>> {
-    return await this.#ofEach(async (subject, name) => await outcomeOf(subject.call(this.clients.get(name)!, name, value, signal)))
+    return await this.#ofEach(async (subject, name) =>
+      await outcomeOf(subject.call(this.clients.get(name)!, name, value, signal))
+    )
   }
 
   /** With a short timeout a call may fail on a busy machine, so this tries until each has worked once. */
   async untilAllWork (): Promise<void> {
     await this.#ofEach(async ({ call }, name) => {
-      await until(async () => await outcomeOf(call(this.clients.get(name)!, name, `other-${performance.now()}`)) === 'done', name)
+      await until(
+        async () => await outcomeOf(call(this.clients.get(name)!, name, `other-${performance.now()}`)) === 'done',
+        name
+      )
     })
   }
 
@@ -134,7 +164,9 @@ class Stage {
   }
 
   async #ofEach<T> (work: (subject: Subject, name: string) => Promise<T>): Promise<Record<string, T>> {
-    return Object.fromEntries(await Promise.all(Object.entries(subjects).map(async ([name, subject]) => [name, await work(subject, name)])))
+    return Object.fromEntries(
+      await Promise.all(Object.entries(subjects).map(async ([name, subject]) => [name, await work(subject, name)]))
+    )
   }
 }
 
@@ -184,7 +216,9 @@ for (const isUsed of [false, true]) {
 t.test('broker away for longer: calls fail, store nothing, and work again afterwards', async t => {
   const stage = await Stage.open(t, { timeoutMs: 500 })
   stage.proxy.goAway()
-  for (const [name, code] of Object.entries(await stage.call('x'))) t.match(code, /^(ECONNRESET|EPIPE|ENDED|TIMEOUT|OUTCOME_UNKNOWN)$/, name)
+  for (const [name, code] of Object.entries(await stage.call('x'))) {
+    t.match(code, /^(ECONNRESET|EPIPE|ENDED|TIMEOUT|OUTCOME_UNKNOWN)$/, name)
+  }
   stage.proxy.recover()
   await stage.untilAllWork()
   t.same(await stage.effects('x'), stored(0))
@@ -194,7 +228,9 @@ t.test('silent broker: calls fail at their timeout while others are made, and wo
   const stage = await Stage.open(t, { timeoutMs: 500 })
   stage.proxy.goSilent()
   const calls = stage.call('x')
-  const healthChecks = setInterval(() => { for (const client of stage.clients.values()) client.admin().listTopics().catch(() => {}) }, 100)
+  const healthChecks = setInterval(() => {
+    for (const client of stage.clients.values()) client.admin().listTopics().catch(() => {})
+  }, 100)
   const outcomes = await calls
   clearInterval(healthChecks)
   t.same(outcomes, each(({ unanswered }) => unanswered))
@@ -224,22 +260,32 @@ t.test('event loop blocked for longer than the timeout: no call fails', async t 
 })
 
 /** Starts a call whose handler is the given function. The message is `x`. */
-const withHandler: Readonly<Record<string, (client: RingMQ, topic: string, handle: () => Promise<void>) => Promise<unknown>>> = {
+const withHandler: Readonly<
+  Record<string, (client: RingMQ, topic: string, handle: () => Promise<void>) => Promise<unknown>>
+> = {
   transaction: (client, topic, handle) => client.producer().transaction(async tx => {
     await tx.send({ topic, value: 'x' })
     await handle()
   }),
   executeLocalTransaction: (client, topic, handle) =>
-    halfProducer(client, topic, { executeLocalTransaction: () => handle().then(() => 'commit') }).sendTransactional({ topic, value: 'x' }),
+    halfProducer(client, topic, { executeLocalTransaction: () => handle().then(() => 'commit') }).sendTransactional({
+      topic,
+      value: 'x'
+    }),
   checkLocalTransaction: (client, topic, handle) =>
-    halfProducer(client, topic, { executeLocalTransaction: () => 'unknown', checkLocalTransaction: () => handle().then(() => 'commit') })
+    halfProducer(client, topic, {
+      executeLocalTransaction: () => 'unknown',
+      checkLocalTransaction: () => handle().then(() => 'commit')
+    })
       .sendTransactional({ topic, value: 'x' }, { checkAfter: 1 })
 }
 
 async function openTopic (t: Test): Promise<{ client: RingMQ, other: RingMQ }> {
   const { broker } = await openProxiedBroker(t)
   const [client, other] = [0, 1].map(() => new RingMQ({ brokers: broker.address })) as [RingMQ, RingMQ]
-  t.teardown(async () => { await Promise.all([client.close({ timeout: 0 }), other.close({ timeout: 0 })]) })
+  t.teardown(async () => {
+    await Promise.all([client.close({ timeout: 0 }), other.close({ timeout: 0 })])
+  })
   await other.admin().createTopic({ name: 'orders', config: { 'ringmq.half.check.interval.ms': '100' } })
   return { client, other }
 }
@@ -300,11 +346,21 @@ t.test('throwing callbacks: the call gets the error, and checks go on although o
   const { client, other } = await openTopic(t)
   const printed = t.capture(console, 'error', () => {})
   const failure = new Error('the database is down')
-  await t.rejects(withHandler['transaction']!(client, 'orders', async () => { throw failure }), failure)
+  await t.rejects(
+    withHandler['transaction']!(client, 'orders', async () => {
+      throw failure
+    }),
+    failure
+  )
   const reported: unknown[] = []
   const producer = halfProducer(client, 'orders', {
-    executeLocalTransaction: () => { throw failure },
-    checkLocalTransaction: (_, __, { checks }) => { if (checks === 1) throw failure; return 'commit' }
+    executeLocalTransaction: () => {
+      throw failure
+    },
+    checkLocalTransaction: (_, __, { checks }) => {
+      if (checks === 1) throw failure
+      return 'commit'
+    }
   }, async error => {
     reported.push(error)
     throw new Error('the error tracker is down')

@@ -1,6 +1,13 @@
 /** What programs send without a transaction, before a broker that runs. */
 import t, { type Test } from 'tap'
-import { type Broker, type MessageToSend, type Producer, type ProducerOptions, RingMQ, SendBatchError } from '../../../src/index.ts'
+import {
+  type Broker,
+  type MessageToSend,
+  type Producer,
+  type ProducerOptions,
+  RingMQ,
+  SendBatchError
+} from '../../../src/index.ts'
 import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
@@ -9,7 +16,11 @@ import { codecsIn, recordsIn, valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(300_000)
 
-interface Opened { readonly broker: Broker, readonly client: RingMQ, readonly producer: Producer }
+interface Opened {
+  readonly broker: Broker
+  readonly client: RingMQ
+  readonly producer: Producer
+}
 
 async function open (t: Test, options?: ProducerOptions, partitions = 3): Promise<Opened> {
   const broker = await openBroker(t)
@@ -23,25 +34,54 @@ const numbers = (count: number): number[] => Array.from({ length: count }, (_, i
 
 t.test('a message is where the producer says', async t => {
   const { broker, producer } = await open(t)
-  const message = { topic: 'orders', key: 'anna', value: 'a lamp', headers: { source: 'web', empty: null }, timestamp: 1_700_000_000_000 }
+  const message = {
+    topic: 'orders',
+    key: 'anna',
+    value: 'a lamp',
+    headers: { source: 'web', empty: null },
+    timestamp: 1_700_000_000_000
+  }
   const sent = await producer.send(message)
   t.same(sent, { topic: 'orders', partition: keyPartition(Buffer.from('anna'), 3), offset: 0 })
-  t.match(await recordsIn(broker.address, 'orders'), [{ partition: sent.partition, timestamp: 1_700_000_000_000, key: 'anna', value: 'a lamp', headers: { source: 'web', empty: null } }])
-  t.same(await producer.send({ topic: 'orders', value: null, partition: 2 }), { topic: 'orders', partition: 2, offset: sent.partition === 2 ? 1 : 0 })
-  t.same(await producer.send({ topic: 'made by the broker'.replaceAll(' ', '-'), value: 'a' }), { topic: 'made-by-the-broker', partition: 0, offset: 0 })
+  t.match(await recordsIn(broker.address, 'orders'), [{
+    partition: sent.partition,
+    timestamp: 1_700_000_000_000,
+    key: 'anna',
+    value: 'a lamp',
+    headers: { source: 'web', empty: null }
+  }])
+  t.same(await producer.send({ topic: 'orders', value: null, partition: 2 }), {
+    topic: 'orders',
+    partition: 2,
+    offset: sent.partition === 2 ? 1 : 0
+  })
+  t.same(await producer.send({ topic: 'made by the broker'.replaceAll(' ', '-'), value: 'a' }), {
+    topic: 'made-by-the-broker',
+    partition: 0,
+    offset: 0
+  })
 })
 
 t.test('batches for several topics and partitions, in order for each key', async t => {
   const { broker, producer } = await open(t)
-  const messages = numbers(5000).map(i => ({ topic: i % 5 === 0 ? 'payments' : 'orders', key: `k${i % 7}`, value: `${i}` }))
-  const [first, second] = await Promise.all([producer.sendBatch(messages.slice(0, 3000)), producer.sendBatch(messages.slice(3000))])
+  const messages = numbers(5000).map(i => ({
+    topic: i % 5 === 0 ? 'payments' : 'orders',
+    key: `k${i % 7}`,
+    value: `${i}`
+  }))
+  const [first, second] = await Promise.all([
+    producer.sendBatch(messages.slice(0, 3000)),
+    producer.sendBatch(messages.slice(3000))
+  ])
   const all = [...first, ...second]
   t.same(all.map(({ topic }) => topic), messages.map(({ topic }) => topic))
   for (const topic of ['orders', 'payments']) {
     const records = await recordsIn(broker.address, topic)
     const places = new Map(records.map(({ partition, offset, value }) => [value, `${partition}/${offset}`]))
     t.equal(places.size, messages.filter(message => message.topic === topic).length)
-    for (const [i, { partition, offset }] of all.entries()) if (all[i]!.topic === topic) t.equal(places.get(`${i}`), `${partition}/${offset}`)
+    for (const [i, { partition, offset }] of all.entries()) {
+      if (all[i]!.topic === topic) t.equal(places.get(`${i}`), `${partition}/${offset}`)
+    }
     for (let key = 0; key < 7; key++) {
       const ofKey = records.filter(record => record.key === `k${key}`).map(({ value }) => Number(value))
       t.same(ofKey, ofKey.toSorted((a, b) => a - b))
@@ -52,18 +92,30 @@ t.test('batches for several topics and partitions, in order for each key', async
 
 t.test('every way to choose a partition', async t => {
   const { client } = await open(t)
-  const used = async (partitioner: ProducerOptions['partitioner'], message: Partial<MessageToSend>): Promise<number[]> => {
-    const sent = await client.producer({ partitioner }).sendBatch(numbers(60).map(i => ({ topic: 'orders', key: 'anna', value: `${i}`, ...message })))
+  const used = async (
+    partitioner: ProducerOptions['partitioner'],
+    message: Partial<MessageToSend>
+  ): Promise<number[]> => {
+    const sent = await client.producer({ partitioner }).sendBatch(
+      numbers(60).map(i => ({ topic: 'orders', key: 'anna', value: `${i}`, ...message }))
+    )
     return [0, 1, 2].map(partition => sent.filter(place => place.partition === partition).length)
   }
   t.same(await used('round-robin', {}), [20, 20, 20])
   t.ok((await used('random', {})).every(count => count > 0))
   t.same((await used('key', {})).toSorted(), [0, 0, 60])
-  t.same((await used('key', { key: null })).toSorted(), [0, 0, 60], 'what is sent at once without keys travels together')
+  t.same(
+    (await used('key', { key: null })).toSorted(),
+    [0, 0, 60],
+    'what is sent at once without keys travels together'
+  )
   t.same(await used('manual', { partition: 1 }), [0, 60, 0])
   t.same(await used('round-robin', { partition: 1 }), [0, 60, 0], 'a partition that is named counts')
   await t.rejects(used('manual', {}), { code: 'INVALID_ARGUMENT', message: /partitioner is manual/ })
-  await t.rejects(used('key', { partition: 3 }), { code: 'INVALID_ARGUMENT', message: 'partition: 3 is not allowed; allowed: 0 to 2 in topic orders' })
+  await t.rejects(used('key', { partition: 3 }), {
+    code: 'INVALID_ARGUMENT',
+    message: 'partition: 3 is not allowed; allowed: 0 to 2 in topic orders'
+  })
 })
 
 t.test('a message that was consumed can be passed on as it is', async t => {
@@ -86,14 +138,25 @@ t.test('each codec, and small batches as they are', async t => {
     await producer.sendBatch(numbers(100).map(i => ({ topic: 'orders', value: `${compression} ${i}` })))
     await producer.send({ topic: 'orders', value: `${compression} 100` })
   }
-  t.same(await valuesIn(broker.address, 'orders'), ['none', 'gzip', 'snappy', 'lz4', 'zstd'].flatMap(name => numbers(101).map(i => `${name} ${i}`)))
+  t.same(
+    await valuesIn(broker.address, 'orders'),
+    ['none', 'gzip', 'snappy', 'lz4', 'zstd'].flatMap(name => numbers(101).map(i => `${name} ${i}`))
+  )
   t.same(await codecsIn(broker.address, 'orders'), [0, 0, 1, 0, 2, 0, 3, 0, 4, 0])
 })
 
 t.test('acks of the leader alone, and of nobody', async t => {
   const { broker, client } = await open(t, undefined, 1)
-  t.same(await client.producer({ acks: 'leader' }).send({ topic: 'orders', value: 'a' }), { topic: 'orders', partition: 0, offset: 0 })
-  t.same(await client.producer({ acks: 'none' }).send({ topic: 'orders', value: 'b' }), { topic: 'orders', partition: 0, offset: -1 })
+  t.same(await client.producer({ acks: 'leader' }).send({ topic: 'orders', value: 'a' }), {
+    topic: 'orders',
+    partition: 0,
+    offset: 0
+  })
+  t.same(await client.producer({ acks: 'none' }).send({ topic: 'orders', value: 'b' }), {
+    topic: 'orders',
+    partition: 0,
+    offset: -1
+  })
   await until(async () => (await valuesIn(broker.address, 'orders')).length === 2)
 })
 
@@ -132,7 +195,9 @@ t.test('a transaction without an id, with the same settings', async t => {
   const { broker, producer } = await open(t, { partitioner: 'manual', compression: 'zstd', compressionThreshold: 0 })
   const sent = await producer.transaction(async tx => await tx.send({ topic: 'orders', partition: 1, value: 'a' }))
   t.same(sent, { topic: 'orders', partition: 1, offset: 0 })
-  await t.rejects(producer.transaction(async tx => await tx.send({ topic: 'orders', value: 'b' })), { code: 'INVALID_ARGUMENT' })
+  await t.rejects(producer.transaction(async tx => await tx.send({ topic: 'orders', value: 'b' })), {
+    code: 'INVALID_ARGUMENT'
+  })
   t.same(await valuesIn(broker.address, 'orders'), ['a'])
   t.same(await codecsIn(broker.address, 'orders'), [4])
 })
@@ -157,11 +222,22 @@ t.test('wrong messages are refused in words, and none of their batch is sent', a
 t.test('a batch that is stored in part says so', async t => {
   const { broker, producer } = await open(t, { batchBytes: 300 }, 0)
   await createTopic(await openClient(t, broker), 'later', 1, { 'ringmq.delay': 'true' })
-  const messages = numbers(20).map(i => ({ topic: 'later', value: `${i}`.padStart(50), ...i === 3 ? { headers: { 'ringmq-delay-ms': 'soon' } } : {} }))
+  const messages = numbers(20).map(i => ({
+    topic: 'later',
+    value: `${i}`.padStart(50),
+    ...i === 3 ? { headers: { 'ringmq-delay-ms': 'soon' } } : {}
+  }))
   const error: SendBatchError = await producer.sendBatch(messages).then(() => t.fail(), error => error)
   t.ok(error instanceof SendBatchError)
-  t.match(error, { code: 'INVALID_RECORD', message: /^1 of 20 messages may not be stored: the value of ringmq-deliver-at/, results: { 3: { code: 'INVALID_RECORD' }, 19: { partition: 0 } } })
-  t.equal((await valuesIn(broker.address, 'later')).length, error.results.filter(result => !(result instanceof Error)).length)
+  t.match(error, {
+    code: 'INVALID_RECORD',
+    message: /^1 of 20 messages may not be stored: the value of ringmq-deliver-at/,
+    results: { 3: { code: 'INVALID_RECORD' }, 19: { partition: 0 } }
+  })
+  t.equal(
+    (await valuesIn(broker.address, 'later')).length,
+    error.results.filter(result => !(result instanceof Error)).length
+  )
 })
 
 t.test('wrong options are refused by name', async t => {
@@ -192,7 +268,9 @@ t.test('no message overtakes those that were sent before the client was ready', 
   const sent: Array<Promise<unknown>> = []
   // In every microtask from the first call on until the first message is stored: some of them fall into the moment when the client gets ready.
   const progress = { isStored: false }
-  const first = producer.send({ topic: 'orders', value: '0' }).then(() => { progress.isStored = true })
+  const first = producer.send({ topic: 'orders', value: '0' }).then(() => {
+    progress.isStored = true
+  })
   for (let i = 1; !progress.isStored; i++) {
     if (i < 50_000) sent.push(producer.send({ topic: 'orders', value: String(i) }))
     await (i % 500 === 0 ? new Promise(resolve => setImmediate(resolve)) : undefined)

@@ -12,7 +12,11 @@ import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(600_000)
 
-interface Opened { readonly broker: Broker, readonly client: RingMQ, readonly producer: Producer }
+interface Opened {
+  readonly broker: Broker
+  readonly client: RingMQ
+  readonly producer: Producer
+}
 
 function connect (t: Test, broker: Broker): RingMQ {
   const client = new RingMQ({ brokers: [broker.address] })
@@ -26,7 +30,9 @@ async function open (t: Test, options: Partial<ProducerOptions> = {}): Promise<O
   return { broker, client, producer: client.producer({ transactionalId: 'shop-1', ...options }) }
 }
 
-const send = (topic: string, value: string) => async (tx: Transaction): Promise<void> => { await tx.send({ topic, value }) }
+const send = (topic: string, value: string) => async (tx: Transaction): Promise<void> => {
+  await tx.send({ topic, value })
+}
 
 for (const version of [2, 1]) {
   t.test(`version ${version}`, async t => {
@@ -37,7 +43,9 @@ for (const version of [2, 1]) {
       await createTopic(await openClient(t, broker), 'orders', 3)
       const sent = await producer.transaction(async tx => {
         const first = await tx.send({ topic: 'payments', value: '20' })
-        for (let i = 0; i < 1000; i++) tx.send({ topic: 'orders', key: String(i % 7), value: `${i}`, headers: { source: 'web' } })
+        for (let i = 0; i < 1000; i++) {
+          tx.send({ topic: 'orders', key: String(i % 7), value: `${i}`, headers: { source: 'web' } })
+        }
         t.same(await valuesIn(broker.address, 'payments'), [], 'nobody sees it yet')
         t.same(await valuesIn(broker.address, 'payments', 'read-uncommitted'), ['20'])
         return first
@@ -55,11 +63,14 @@ for (const version of [2, 1]) {
     t.test('an error in the work aborts, and the next transaction goes on', async t => {
       const { broker, producer } = await open(t)
       await producer.transaction(send('orders', 'a'))
-      await t.rejects(producer.transaction(async tx => {
-        await tx.send({ topic: 'orders', value: 'b' })
-        tx.send({ topic: 'orders', value: 'c' })
-        throw new RangeError('out of lamps')
-      }), { name: 'RangeError', message: 'out of lamps' })
+      await t.rejects(
+        producer.transaction(async tx => {
+          await tx.send({ topic: 'orders', value: 'b' })
+          tx.send({ topic: 'orders', value: 'c' })
+          throw new RangeError('out of lamps')
+        }),
+        { name: 'RangeError', message: 'out of lamps' }
+      )
       await producer.transaction(send('orders', 'd'))
       t.same(await valuesIn(broker.address, 'orders'), ['a', 'd'])
     })
@@ -67,15 +78,21 @@ for (const version of [2, 1]) {
     t.test('work that never ends is aborted', async t => {
       const { broker, producer } = await open(t, { timeout: '300ms' })
       let late: Transaction | undefined
-      await t.rejects(producer.transaction(async tx => {
-        late = tx
-        await tx.send({ topic: 'orders', value: 'a' })
-        await new Promise(() => {})
-      }), { code: 'TRANSACTION_TIMEOUT' })
+      await t.rejects(
+        producer.transaction(async tx => {
+          late = tx
+          await tx.send({ topic: 'orders', value: 'a' })
+          await new Promise(() => {})
+        }),
+        { code: 'TRANSACTION_TIMEOUT' }
+      )
       t.ok(late!.signal.aborted)
       await t.rejects(late!.send({ topic: 'orders', value: 'b' }), { code: 'TRANSACTION_TIMEOUT' })
       // On a busy machine others take too long as well.
-      await until(async () => await producer.transaction(send('orders', 'c')).then(() => true, () => false), 'the next one is committed')
+      await until(
+        async () => await producer.transaction(send('orders', 'c')).then(() => true, () => false),
+        'the next one is committed'
+      )
       t.same(await valuesIn(broker.address, 'orders'), ['c'])
     })
 
@@ -88,7 +105,10 @@ for (const version of [2, 1]) {
         await other.transaction(send('orders', 'c'))
         await tx.send({ topic: 'orders', value: 'd' })
       })
-      await t.rejects(replaced, { code: 'PRODUCER_FENCED', message: /another producer with the transactional id "shop-1" has started since/ })
+      await t.rejects(replaced, {
+        code: 'PRODUCER_FENCED',
+        message: /another producer with the transactional id "shop-1" has started since/
+      })
       await t.rejects(producer.transaction(send('orders', 'e')), { code: 'PRODUCER_FENCED' }, 'it stays so')
       await other.transaction(send('orders', 'f'))
       t.same(await valuesIn(broker.address, 'orders'), ['a', 'c', 'f'])
@@ -96,12 +116,15 @@ for (const version of [2, 1]) {
 
     t.test('offsets of a group are committed with it', async t => {
       const { client, broker, producer } = await open(t)
-      await producer.transaction(async tx => { for (const value of ['a', 'b', 'c']) tx.send({ topic: 'orders', value }) })
-      const store = async (offset: number, fails: boolean): Promise<void> => await producer.transaction(async tx => {
-        await tx.send({ topic: 'invoices', value: String(offset) })
-        await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset }])
-        if (fails) throw new Error('no')
+      await producer.transaction(async tx => {
+        for (const value of ['a', 'b', 'c']) tx.send({ topic: 'orders', value })
       })
+      const store = async (offset: number, fails: boolean): Promise<void> =>
+        await producer.transaction(async tx => {
+          await tx.send({ topic: 'invoices', value: String(offset) })
+          await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset }])
+          if (fails) throw new Error('no')
+        })
       const next = async (): Promise<string> => {
         const stop = new AbortController()
         let value = ''
@@ -121,15 +144,30 @@ for (const version of [2, 1]) {
 
     t.test('what fails within the transaction fails all of it', async t => {
       const { broker, producer } = await open(t)
-      await t.rejects(producer.transaction(tx => {
-        tx.send({ topic: 'orders', value: 'a' })
-        tx.send({ topic: 'orders', value: 7 as never })
-      }), { code: 'INVALID_ARGUMENT', message: /^value: 7 is not allowed/ })
-      await t.rejects(producer.transaction(async tx => {
-        await tx.send({ topic: 'orders', value: 'x'.repeat(2_000_000) }).catch(() => {})
-        await tx.send({ topic: 'orders', value: 'b' }).catch(() => {})
-      }), { code: 'MESSAGE_TOO_LARGE' })
-      await t.rejects(producer.transaction(async tx => await tx.sendOffsets({ group: 'billing', memberId: 'nobody', generation: 3 }, [{ topic: 'orders', partition: 0, offset: 1 }])), { code: /UNKNOWN_MEMBER_ID|ILLEGAL_GENERATION/ })
+      await t.rejects(
+        producer.transaction(tx => {
+          tx.send({ topic: 'orders', value: 'a' })
+          tx.send({ topic: 'orders', value: 7 as never })
+        }),
+        { code: 'INVALID_ARGUMENT', message: /^value: 7 is not allowed/ }
+      )
+      await t.rejects(
+        producer.transaction(async tx => {
+          await tx.send({ topic: 'orders', value: 'x'.repeat(2_000_000) }).catch(() => {})
+          await tx.send({ topic: 'orders', value: 'b' }).catch(() => {})
+        }),
+        { code: 'MESSAGE_TOO_LARGE' }
+      )
+      await t.rejects(
+        producer.transaction(async tx =>
+          await tx.sendOffsets({ group: 'billing', memberId: 'nobody', generation: 3 }, [{
+            topic: 'orders',
+            partition: 0,
+            offset: 1
+          }])
+        ),
+        { code: /UNKNOWN_MEMBER_ID|ILLEGAL_GENERATION/ }
+      )
       t.same(await valuesIn(broker.address, 'orders'), [])
     })
   })
@@ -138,8 +176,18 @@ for (const version of [2, 1]) {
 t.test('an empty transaction costs nothing', async t => {
   const { producer } = await open(t)
   t.equal(await producer.transaction(() => 17), 17)
-  t.equal(await producer.transaction(async tx => { await tx.sendOffsets('billing', []) }), undefined)
-  await t.rejects(producer.transaction(() => { throw new Error('no') }), { message: 'no' })
+  t.equal(
+    await producer.transaction(async tx => {
+      await tx.sendOffsets('billing', [])
+    }),
+    undefined
+  )
+  await t.rejects(
+    producer.transaction(() => {
+      throw new Error('no')
+    }),
+    { message: 'no' }
+  )
 })
 
 t.test('transactions of a producer come one after the other', async t => {
@@ -147,14 +195,19 @@ t.test('transactions of a producer come one after the other', async t => {
   t.equal(client.producer({ transactionalId: 'shop-1' }), producer)
   t.throws(() => client.producer({ transactionalId: 'shop-1', timeout: '1s' }), { code: 'INVALID_ARGUMENT' })
   let isOpen = false
-  await Promise.all(['a', 'b', 'c'].map(async value => await producer.transaction(async tx => {
-    t.notOk(isOpen)
-    isOpen = true
-    await tx.send({ topic: 'orders', value })
-    isOpen = false
-  })))
+  await Promise.all(['a', 'b', 'c'].map(async value =>
+    await producer.transaction(async tx => {
+      t.notOk(isOpen)
+      isOpen = true
+      await tx.send({ topic: 'orders', value })
+      isOpen = false
+    })
+  ))
   t.same(await valuesIn(broker.address, 'orders'), ['a', 'b', 'c'])
-  await t.rejects(producer.transaction(async () => await producer.transaction(send('orders', 'd'))), { code: 'INVALID_ARGUMENT', message: /wait for itself/ })
+  await t.rejects(producer.transaction(async () => await producer.transaction(send('orders', 'd'))), {
+    code: 'INVALID_ARGUMENT',
+    message: /wait for itself/
+  })
   await producer.transaction(send('orders', 'e'))
 })
 
@@ -209,8 +262,16 @@ t.test('a commit without an answer, when another producer has taken over since',
 t.test('offsets of a topic or partition that does not exist are refused by name', async t => {
   const { broker, producer } = await open(t)
   await createTopic(await openClient(t, broker), 'orders')
-  for (const [topic, partition, message] of [['others', 0, 'there is no topic others'], ['orders', 7, 'topic orders has no partition 7']] as const) {
-    await t.rejects(producer.transaction(async tx => await tx.sendOffsets('billing', [{ topic, partition, offset: 1 }])), { code: 'UNKNOWN_TOPIC_OR_PARTITION', canRetry: false, message })
+  for (
+    const [topic, partition, message] of [
+      ['others', 0, 'there is no topic others'],
+      ['orders', 7, 'topic orders has no partition 7']
+    ] as const
+  ) {
+    await t.rejects(
+      producer.transaction(async tx => await tx.sendOffsets('billing', [{ topic, partition, offset: 1 }])),
+      { code: 'UNKNOWN_TOPIC_OR_PARTITION', canRetry: false, message }
+    )
   }
 })
 
@@ -224,10 +285,16 @@ t.test('offsets are sent again when the broker calls a topic unknown that exists
     // More often than a topic that is missing is asked about.
     if (api.name !== 'txnOffsetCommit' || refusals === 15) return await ask.call(this, api, version, request) as never
     refusals++
-    return { topics: [{ name: 'orders', partitions: [{ index: 0, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }] } as never
+    return {
+      topics: [{ name: 'orders', partitions: [{ index: 0, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }]
+    } as never
   }
-  t.teardown(() => { Connection.prototype.ask = ask })
-  await producer.transaction(async tx => await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }]))
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
+  await producer.transaction(async tx =>
+    await tx.sendOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
+  )
   t.equal(refusals, 15)
 })
 
@@ -244,7 +311,11 @@ t.test('what comes after the end is an error', async t => {
 t.test('wrong values are refused in words', async t => {
   const client = new RingMQ({ brokers: ['127.0.0.1:1'], timeoutMs: 100 })
   t.teardown(async () => await client.close())
-  for (const options of [{ transactionalId: '' }, { transactionalId: 'x', timeout: 'long' }, { transactionalId: 'x', timeOut: 5 }] as any[]) {
+  for (const options of [
+    { transactionalId: '' },
+    { transactionalId: 'x', timeout: 'long' },
+    { transactionalId: 'x', timeOut: 5 }
+  ] as any[]) {
     t.throws(() => client.producer(options), { name: 'RingMQError', code: 'INVALID_ARGUMENT' })
   }
   const producer = client.producer({ transactionalId: 'x' })
@@ -255,29 +326,67 @@ t.test('wrong values are refused in words', async t => {
 
 t.test('brokers bound how long a transaction may take', async t => {
   const { client, producer } = await open(t, { timeout: '1d' })
-  await t.rejects(producer.transaction(send('orders', 'a')), { code: 'INVALID_TRANSACTION_TIMEOUT', message: 'timeout: the brokers allow no transactions of 86400000 ms; their limit is 15 minutes by default' })
+  await t.rejects(producer.transaction(send('orders', 'a')), {
+    code: 'INVALID_TRANSACTION_TIMEOUT',
+    message: 'timeout: the brokers allow no transactions of 86400000 ms; their limit is 15 minutes by default'
+  })
   for (const timeout of [0, 2 ** 31]) {
-    t.throws(() => client.producer({ timeout }), { code: 'INVALID_ARGUMENT', message: /'15m'; from 1 ms to the brokers' limit, which is 15 minutes by default$/ })
+    t.throws(() => client.producer({ timeout }), {
+      code: 'INVALID_ARGUMENT',
+      message: /'15m'; from 1 ms to the brokers' limit, which is 15 minutes by default$/
+    })
   }
 })
 
 t.test('a cluster without transactions says what to do', async t => {
-  const { host, port } = await serveApis(t, api => api === 'findCoordinator'
-    ? { coordinators: [{ key: 'shop', nodeId: -1, host: '', port: -1, errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'this broker has no transactions' }] }
-    : 'end')
+  const { host, port } = await serveApis(t, api =>
+    api === 'findCoordinator'
+      ? {
+        coordinators: [{
+          key: 'shop',
+          nodeId: -1,
+          host: '',
+          port: -1,
+          errorCode: ErrorCode.INVALID_REQUEST,
+          errorMessage: 'this broker has no transactions'
+        }]
+      }
+      : 'end')
   const client = new RingMQ({ brokers: `${host}:${port}` })
   t.teardown(async () => await client.close())
-  await t.rejects(client.producer({ transactionalId: 'shop' }).transaction(send('orders', 'a')), { code: 'UNSUPPORTED_VERSION', message: /ringmq cluster upgrade/ })
+  await t.rejects(client.producer({ transactionalId: 'shop' }).transaction(send('orders', 'a')), {
+    code: 'UNSUPPORTED_VERSION',
+    message: /ringmq cluster upgrade/
+  })
 })
 
 t.test('a cluster whose feature level may still rise is waited for, but not without end', async t => {
-  const open = async (refusalsMax: number, maxVersion: number, timeoutMs = 30_000): Promise<{ producer: Producer, asked: () => number }> => {
+  const open = async (
+    refusalsMax: number,
+    maxVersion: number,
+    timeoutMs = 30_000
+  ): Promise<{ producer: Producer, asked: () => number }> => {
     let asked = 0
     const address = await serveApis(t, api => {
       switch (api) {
-        case 'findCoordinator': return { coordinators: [{ key: 'shop', nodeId: 1, ...address, errorCode: ++asked > refusalsMax ? 0 : ErrorCode.INVALID_REQUEST, errorMessage: null }] }
-        case 'apiVersions': return { errorCode: 0, apiKeys: [], supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion }] }
-        default: return leaderAnswer(api, address, () => 1)!
+        case 'findCoordinator':
+          return {
+            coordinators: [{
+              key: 'shop',
+              nodeId: 1,
+              ...address,
+              errorCode: ++asked > refusalsMax ? 0 : ErrorCode.INVALID_REQUEST,
+              errorMessage: null
+            }]
+          }
+        case 'apiVersions':
+          return {
+            errorCode: 0,
+            apiKeys: [],
+            supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion }]
+          }
+        default:
+          return leaderAnswer(api, address, () => 1)!
       }
     })
     const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
@@ -285,7 +394,10 @@ t.test('a cluster whose feature level may still rise is waited for, but not with
     return { producer: client.producer({ transactionalId: 'shop' }), asked: () => asked }
   }
   t.equal(await (await open(3, 5)).producer.transaction(() => 'done'), 'done')
-  await t.rejects((await open(Infinity, 5, 1000)).producer.transaction(() => {}), { code: 'UNSUPPORTED_VERSION', canRetry: false })
+  await t.rejects((await open(Infinity, 5, 1000)).producer.transaction(() => {}), {
+    code: 'UNSUPPORTED_VERSION',
+    canRetry: false
+  })
   const earlier = await open(Infinity, 4)
   await t.rejects(earlier.producer.transaction(() => {}), { code: 'UNSUPPORTED_VERSION' })
   t.equal(earlier.asked(), 1, 'a broker of an earlier version is not waited for')

@@ -19,7 +19,9 @@ async function take (reader: Reader, count: number): Promise<string[]> {
 t.test('a reader begins where the program says, and goes on where it was', async t => {
   const { client, raw } = await openNumbers(t)
   const time = 1_700_000_000_000
-  for (const [i, value] of numbers(6).entries()) await append(raw, 'numbers', 0, buildBatch({ records: [{ value }], timestamp: time + i * 1000 }))
+  for (const [i, value] of numbers(6).entries()) {
+    await append(raw, 'numbers', 0, buildBatch({ records: [{ value }], timestamp: time + i * 1000 }))
+  }
   const reader = client.reader({ topic: 'numbers' })
   t.same(await take(reader, 2), ['0', '1'])
   t.same(await take(reader, 2), ['2', '3'])
@@ -46,11 +48,17 @@ t.test('single fetches say where the next one begins', async t => {
   for (const value of numbers(4)) await put(raw, [value], 1)
   const reader = client.reader({ topic: 'numbers' })
   const first = await reader.fetch({ partition: 1, offset: 1, maxBytes: 1 })
-  t.match(first, { messages: [{ topic: 'numbers', partition: 1, offset: 1, value: Buffer.from('1'), headers: {} }], nextOffset: 2 })
+  t.match(first, {
+    messages: [{ topic: 'numbers', partition: 1, offset: 1, value: Buffer.from('1'), headers: {} }],
+    nextOffset: 2
+  })
   const rest = await reader.fetch({ partition: 1, offset: first.nextOffset })
   t.same([valuesOf(rest.messages), rest.nextOffset], [['2', '3'], 4])
   t.same(await reader.fetch({ partition: 1, offset: 4 }), { messages: [], nextOffset: 4 })
-  await t.rejects(reader.fetch({ partition: 1, offset: 5 }), { code: 'OFFSET_OUT_OF_RANGE', message: 'partition 1 of numbers does not have offset 5, or not any more' })
+  await t.rejects(reader.fetch({ partition: 1, offset: 5 }), {
+    code: 'OFFSET_OUT_OF_RANGE',
+    message: 'partition 1 of numbers does not have offset 5, or not any more'
+  })
 })
 
 t.test('partitions can be paused, and others go on', async t => {
@@ -60,7 +68,9 @@ t.test('partitions can be paused, and others go on', async t => {
   await put(raw, ['a'], 0)
   await put(raw, ['b'], 1)
   const seen: string[] = []
-  const loop = (async () => { for await (const { value } of reader) seen.push(String(value)) })()
+  const loop = (async () => {
+    for await (const { value } of reader) seen.push(String(value))
+  })()
   await until(() => seen.length === 1)
   await put(raw, ['c'], 1)
   await until(() => seen.length === 2)
@@ -83,7 +93,11 @@ t.test('only the named partitions are read, or all, also new ones', async t => {
   t.same(await take(client.reader({ topic: 'numbers', partitions: [1] }), 1), ['b'])
   const all = client.reader({ topic: 'numbers', from: 'latest' })
   t.equal(await all.position(1), 1)
-  await raw.call(createPartitions, 3, { topics: [{ name: 'numbers', count: 3, assignments: null }], timeoutMs: 10_000, validateOnly: false })
+  await raw.call(createPartitions, 3, {
+    topics: [{ name: 'numbers', count: 3, assignments: null }],
+    timeoutMs: 10_000,
+    validateOnly: false
+  })
   await whenLed(raw, 'numbers')
   await put(raw, ['c'], 2)
   t.same(await take(all, 1), ['c'])
@@ -92,7 +106,10 @@ t.test('only the named partitions are read, or all, also new ones', async t => {
 t.test('an offset that retention has removed is an error, after which the program may go on elsewhere', async t => {
   const { client, raw } = await openNumbers(t)
   for (const value of numbers(5)) await put(raw, [value])
-  await raw.call(deleteRecords, 2, { topics: [{ name: 'numbers', partitions: [{ index: 0, offset: 3 }] }], timeoutMs: 30_000 })
+  await raw.call(deleteRecords, 2, {
+    topics: [{ name: 'numbers', partitions: [{ index: 0, offset: 3 }] }],
+    timeoutMs: 30_000
+  })
   const reader = client.reader({ topic: 'numbers', from: { offset: 1 } })
   for (let i = 0; i < 2; i++) await t.rejects(take(reader, 1), { code: 'OFFSET_OUT_OF_RANGE' })
   await reader.seek('earliest')
@@ -102,14 +119,29 @@ t.test('an offset that retention has removed is an error, after which the progra
 t.test('wrong values are refused in words', async t => {
   const { client } = await openNumbers(t)
   const topic = 'numbers'
-  for (const options of [undefined, {}, { topic, partitions: [] }, { topic, partitions: [-1] }, { topic, from: 7 }, { topic, from: { offset: -1 } }, { topic, from: { time: 5 } },
-    { topic, from: { offset: 1, time: 0 } }, { topic, isolation: 'none' }, { topic, form: 'latest' }] as any[]) {
+  for (const options of [
+    undefined,
+    {},
+    { topic, partitions: [] },
+    { topic, partitions: [-1] },
+    { topic, from: 7 },
+    { topic, from: { offset: -1 } },
+    { topic, from: { time: 5 } },
+    { topic, from: { offset: 1, time: 0 } },
+    { topic, isolation: 'none' },
+    { topic, form: 'latest' }
+  ] as any[]) {
     t.throws(() => client.reader(options), { name: 'RingMQError', code: 'INVALID_ARGUMENT' }, JSON.stringify(options))
   }
   const reader = client.reader({ topic })
   const calls: Array<() => Promise<unknown>> = [
-    async () => await reader.seek('first' as never), async () => await reader.seek('earliest', 1), async () => await reader.pause(1), async () => await reader.position(1),
-    async () => await reader.fetch({ partition: 0 } as never), async () => await reader.fetch({ partition: 0, offset: 0, bytes: 1 } as never), async () => await reader.fetch({ partition: 1, offset: 0 })
+    async () => await reader.seek('first' as never),
+    async () => await reader.seek('earliest', 1),
+    async () => await reader.pause(1),
+    async () => await reader.position(1),
+    async () => await reader.fetch({ partition: 0 } as never),
+    async () => await reader.fetch({ partition: 0, offset: 0, bytes: 1 } as never),
+    async () => await reader.fetch({ partition: 1, offset: 0 })
   ]
   for (const call of calls) await t.rejects(call as () => Promise<void>, { code: 'INVALID_ARGUMENT' }, String(call))
   await t.rejects(client.reader({ topic, partitions: [1] }).position(1), { code: 'INVALID_ARGUMENT' })
@@ -126,7 +158,12 @@ t.test('a partition that is paused with much at hand holds up no other', async t
   const reader = client.reader({ topic: 'numbers' })
   const messages = reader[Symbol.asyncIterator]()
   t.match(await messages.next(), { value: { partition: 0, offset: 0 } })
-  const fetched = async (): Promise<number> => Number(/^ringmq_topic_fetched_bytes_total\{topic="numbers"\} (\d+)/m.exec(await (await fetch(`http://${broker.address}/metrics`)).text())?.[1])
+  const fetched = async (): Promise<number> =>
+    Number(
+      /^ringmq_topic_fetched_bytes_total\{topic="numbers"\} (\d+)/m.exec(
+        await (await fetch(`http://${broker.address}/metrics`)).text()
+      )?.[1]
+    )
   await until(async () => await fetched() > 7_200_000, 'all of it is at hand')
   await reader.pause(0)
   await put(raw, ['behind'], 1)

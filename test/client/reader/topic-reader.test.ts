@@ -24,7 +24,12 @@ t.test('a batch that cannot be read is passed over and named, where somebody lis
   ])
   const fetched = { partition: 0, offset: 1, end: 9, bytes }
   const damaged: DamagedBatch[] = []
-  t.same([...messagesIn(fetched, batch => { damaged.push(batch) })].map(({ offset }) => offset), [1, 8])
+  t.same(
+    [...messagesIn(fetched, batch => {
+      damaged.push(batch)
+    })].map(({ offset }) => offset),
+    [1, 8]
+  )
   t.match(damaged, [{ first: 2, last: 3 }, { first: 4, last: 5 }, { first: 6, last: 7, reason: 'codec 7 is unknown' }])
   t.throws(() => [...messagesIn(fetched)], { name: 'RecordError' })
 })
@@ -43,11 +48,20 @@ t.test('when a leader is gone, its successor is read', async t => {
         const leaderId = asked < 4 ? gone : successor
         writeResponse(writer, metadata, 12, correlationId, {
           brokers: [{ nodeId: gone, ...closed! }, { nodeId: successor, ...address }],
-          topics: [{ errorCode: 0, name: 'demo', partitions: [{ errorCode: 0, index: 0, leaderId, replicaNodes: [gone, successor], isrNodes: [successor] }] }]
+          topics: [{
+            errorCode: 0,
+            name: 'demo',
+            partitions: [{ errorCode: 0, index: 0, leaderId, replicaNodes: [gone, successor], isrNodes: [successor] }]
+          }]
         })
       } else {
         const records = buildBatch({ records: [{ value: 'a' }] })
-        writeResponse(writer, fetch, 12, correlationId, { topics: [{ name: 'demo', partitions: [{ index: 0, errorCode: 0, highWatermark: 1, abortedTransactions: null, records }] }] })
+        writeResponse(writer, fetch, 12, correlationId, {
+          topics: [{
+            name: 'demo',
+            partitions: [{ index: 0, errorCode: 0, highWatermark: 1, abortedTransactions: null, records }]
+          }]
+        })
       }
       for (const part of writer.finish()) socket.write(part)
     })
@@ -55,7 +69,9 @@ t.test('when a leader is gone, its successor is read', async t => {
   const cluster = new Cluster({ brokers: [address], timeoutMs: 10_000 })
   t.teardown(() => cluster.close())
   const values: string[] = []
-  for await (const fetched of readBatches(cluster, 'demo', [{ partition: 0, offset: 0, end: 1 }], new AbortController().signal)) {
+  for await (
+    const fetched of readBatches(cluster, 'demo', [{ partition: 0, offset: 0, end: 1 }], new AbortController().signal)
+  ) {
     for (const { value } of messagesIn(fetched)) values.push(String(value))
   }
   t.same(values, ['a'])
@@ -67,15 +83,38 @@ t.test('a leader that hangs holds up no partition of another one, and its succes
   let hasHung = false
   const address = await serveApis(t, (api, request) => {
     if (api === 'metadata') {
-      const partitions = [hangs, leads].map((leaderId, index) => ({ errorCode: 0, index, leaderId: hasHung ? leads : leaderId, replicaNodes: [hangs, leads], isrNodes: [leads] }))
-      return { brokers: [{ nodeId: hangs, ...silent }, { nodeId: leads, ...address }], topics: [{ errorCode: 0, name: 'demo', partitions }] }
+      const partitions = [hangs, leads].map((leaderId, index) => ({
+        errorCode: 0,
+        index,
+        leaderId: hasHung ? leads : leaderId,
+        replicaNodes: [hangs, leads],
+        isrNodes: [leads]
+      }))
+      return {
+        brokers: [{ nodeId: hangs, ...silent }, { nodeId: leads, ...address }],
+        topics: [{ errorCode: 0, name: 'demo', partitions }]
+      }
     }
-    return { topics: [{ name: 'demo', partitions: request.topics[0].partitions.map(({ index }: { index: number }) => ({ index, errorCode: 0, highWatermark: 1, abortedTransactions: null, records: buildBatch({ records: [{ value: `of ${index}` }] }) })) }] }
+    return {
+      topics: [{
+        name: 'demo',
+        partitions: request.topics[0].partitions.map(({ index }: { index: number }) => ({
+          index,
+          errorCode: 0,
+          highWatermark: 1,
+          abortedTransactions: null,
+          records: buildBatch({ records: [{ value: `of ${index}` }] })
+        }))
+      }]
+    }
   })
   const cluster = new Cluster({ brokers: [address], timeoutMs: 30_000, answerMs: 500 })
   t.teardown(() => cluster.close())
   const values: string[] = []
-  for await (const fetched of readBatches(cluster, 'demo', [{ partition: 0, offset: 0, end: 1 }, { partition: 1, offset: 0, end: 1 }], new AbortController().signal)) {
+  for await (const fetched of readBatches(cluster, 'demo', [
+    { partition: 0, offset: 0, end: 1 },
+    { partition: 1, offset: 0, end: 1 }
+  ], new AbortController().signal)) {
     for (const { value } of messagesIn(fetched)) values.push(String(value))
     hasHung = true
   }
@@ -90,10 +129,20 @@ t.test('partitions that the topic gets are read from their beginning', async t =
   const cluster = new Cluster({ brokers: [broker], timeoutMs: 10_000 })
   t.teardown(() => cluster.close())
   const read: string[] = []
-  for await (const fetched of readBatches(cluster, 'grows', [{ partition: 0, offset: 0, end: Infinity }], new AbortController().signal, { growthMs: 1 })) {
+  for await (const fetched of readBatches(
+    cluster,
+    'grows',
+    [{ partition: 0, offset: 0, end: Infinity }],
+    new AbortController().signal,
+    { growthMs: 1 }
+  )) {
     for (const { value } of messagesIn(fetched)) read.push(`${fetched.partition}: ${String(value)}`)
     if (read.length === 2) break
-    await client.call(createPartitions, 3, { topics: [{ name: 'grows', count: 2, assignments: null }], timeoutMs: 10_000, validateOnly: false })
+    await client.call(createPartitions, 3, {
+      topics: [{ name: 'grows', count: 2, assignments: null }],
+      timeoutMs: 10_000,
+      validateOnly: false
+    })
     await whenLed(client, 'grows')
     await append(client, 'grows', 1, batchOf(['new']))
   }

@@ -14,7 +14,8 @@ import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 t.setTimeout(600_000)
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))
-const values = (letters: readonly DeadLetter[]): string[] => letters.map(({ value }) => String(value)).sort((a, b) => Number(a) - Number(b))
+const values = (letters: readonly DeadLetter[]): string[] =>
+  letters.map(({ value }) => String(value)).sort((a, b) => Number(a) - Number(b))
 const ofOrders = { group: 'billing', topic: 'orders' } as const
 const sorted = (texts: readonly string[]): string[] => texts.toSorted((a, b) => parseInt(a) - parseInt(b))
 
@@ -24,7 +25,9 @@ async function withDeadLetters (t: Test, count: number, partitions = 3): Promise
   await createTopic(await openClient(t, broker), 'orders', partitions)
   const client = connect(t, broker)
   await order(client, numbers(count))
-  const { seen, stop } = run(t, client, { ...billing, retry: { maxRetries: 0 } }, ({ value }) => { throw new Error(Number(value) % 2 === 0 ? 'even' : 'odd') })
+  const { seen, stop } = run(t, client, { ...billing, retry: { maxRetries: 0 } }, ({ value }) => {
+    throw new Error(Number(value) % 2 === 0 ? 'even' : 'odd')
+  })
   await until(() => seen.length === count)
   await stop()
   return { broker, client }
@@ -49,7 +52,9 @@ t.test('one, some or all are tried again, by nobody else', async t => {
   t.equal(await deadLetters.redrive({ all: true }), 8)
   t.same(await deadLettersOf(client), [])
   t.same(await valuesIn(broker.address, 'orders.billing.dlq'), [], 'the topic is empty')
-  const again = run(t, client, billing, message => { t.match(message, { topic: 'orders', key: message.value, headers: { from: Buffer.from('shop') } }) })
+  const again = run(t, client, billing, message => {
+    t.match(message, { topic: 'orders', key: message.value, headers: { from: Buffer.from('shop') } })
+  })
   await until(() => again.seen.length === 19)
   t.same(sorted(again.seen), sorted(numbers(20).filter(value => value !== '4').map(value => `${value}/1`)))
   t.equal(other.seen.length, 20)
@@ -66,7 +71,9 @@ t.test('there may be none', async t => {
 
 t.test('whoever starts last takes over, and each letter is tried again once', async t => {
   const { broker, client } = await withDeadLetters(t, 1200)
-  const calls = await Promise.allSettled(Array.from({ length: 4 }, async () => await client.deadLetters(ofOrders).redrive({ all: true })))
+  const calls = await Promise.allSettled(
+    Array.from({ length: 4 }, async () => await client.deadLetters(ofOrders).redrive({ all: true }))
+  )
   const failures = calls.filter(call => call.status === 'rejected').map(({ reason }) => reason as RingMQError)
   t.same(failures.map(({ code }) => code).filter(code => code !== 'PRODUCER_FENCED'), [])
   t.ok(failures.length < 4)
@@ -89,7 +96,9 @@ t.test('a program that dies in between leaves the rest', async t => {
     }
     return await ask.call(this, api, ...rest) as never
   }
-  t.teardown(() => { Connection.prototype.ask = ask })
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
   const first = client.deadLetters(ofOrders).redrive({ all: true })
   first.catch(() => {})
   await dies
@@ -114,7 +123,9 @@ t.test('letters can be deleted while they are read', async t => {
     }
     return answer as never
   }
-  t.teardown(() => { Connection.prototype.ask = ask })
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
   t.same(await deadLettersOf(client), [])
 })
 
@@ -124,14 +135,28 @@ t.test('failures of other consumers, by hand', async t => {
   await order(client, ['a', 'b'])
   const retry = { maxRetries: 1, initialDelay: 10 } as const
   const deadLetters = client.deadLetters({ ...ofOrders, retry })
-  const message = { topic: 'orders', partition: 0, offset: 17n, key: 'k', value: 'by hand', headers: { more: 'yes' } } as const
-  const { due } = await deadLetters.handleFailedMessage(message, { errorMessage: 'Database connection timeout', failureTime: new Date() })
+  const message = {
+    topic: 'orders',
+    partition: 0,
+    offset: 17n,
+    key: 'k',
+    value: 'by hand',
+    headers: { more: 'yes' }
+  } as const
+  const { due } = await deadLetters.handleFailedMessage(message, {
+    errorMessage: 'Database connection timeout',
+    failureTime: new Date()
+  })
   t.ok(due instanceof Date)
 
   // Offsets and failures in one transaction, with what the topic of retries delivers.
   const stop = new AbortController()
   let dead = 0
-  await client.transactionalConsumer({ group: 'billing', topics: ['orders', 'orders.billing.retry'], onError: () => {} }).run(async (messages, transaction) => {
+  await client.transactionalConsumer({
+    group: 'billing',
+    topics: ['orders', 'orders.billing.retry'],
+    onError: () => {}
+  }).run(async (messages, transaction) => {
     for (const message of messages) {
       if (String(message.value) === 'a') continue
       const { due } = await deadLetters.handleFailedMessage(message, new Error('again'), { transaction })
@@ -140,8 +165,20 @@ t.test('failures of other consumers, by hand', async t => {
   }, { signal: stop.signal })
   t.match((await deadLettersOf(client)).sort((a, b) => a.offset - b.offset), [
     { topic: 'orders', value: Buffer.from('b'), attempts: 2, error: 'Error: again' },
-    { topic: 'orders', offset: 17, key: Buffer.from('k'), value: Buffer.from('by hand'), headers: { more: Buffer.from('yes') }, attempts: 2 }
+    {
+      topic: 'orders',
+      offset: 17,
+      key: Buffer.from('k'),
+      value: Buffer.from('by hand'),
+      headers: { more: Buffer.from('yes') },
+      attempts: 2
+    }
   ])
-  await t.rejects(deadLetters.handleFailedMessage({ ...message, topic: 'others' }, new Error('no')), { code: 'INVALID_ARGUMENT', message: /^topic: "others" / })
-  for (const failure of [undefined, 'no', { message: 'no' }, { errorMessage: 'no', time: 5 }] as any[]) await t.rejects(deadLetters.handleFailedMessage(message, failure), { code: 'INVALID_ARGUMENT' })
+  await t.rejects(deadLetters.handleFailedMessage({ ...message, topic: 'others' }, new Error('no')), {
+    code: 'INVALID_ARGUMENT',
+    message: /^topic: "others" /
+  })
+  for (const failure of [undefined, 'no', { message: 'no' }, { errorMessage: 'no', time: 5 }] as any[]) {
+    await t.rejects(deadLetters.handleFailedMessage(message, failure), { code: 'INVALID_ARGUMENT' })
+  }
 })

@@ -15,7 +15,9 @@ import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 t.setTimeout(600_000)
 
 const failed = { ...billing, retry: { maxRetries: 0 } }
-const fail = (): never => { throw new Error('no') }
+const fail = (): never => {
+  throw new Error('no')
+}
 const lost = (): ConnectionError => new ConnectionError({ host: 'nowhere', port: 1 }, 'ENDED')
 
 type Ask = () => Promise<unknown>
@@ -27,7 +29,9 @@ function intercept (t: Test, name: string, decide: (request: any, ask: Ask) => P
     const real = async (): Promise<unknown> => await ask.call(this, api, version, request as never)
     return await (api.name === name ? decide(request, real) : real()) as never
   }
-  t.teardown(() => { Connection.prototype.ask = ask })
+  t.teardown(() => {
+    Connection.prototype.ask = ask
+  })
 }
 
 t.test('the answer to the commit is lost', async t => {
@@ -116,10 +120,14 @@ t.test('a cluster without transactions', async t => {
   intercept(t, 'apiVersions', async (_request, ask) => ({ ...await ask() as object, supportedFeatures: [] }))
   intercept(t, 'initProducerId', async ({ transactionalId }, ask) => {
     const answer = await ask() as object
-    return transactionalId?.startsWith('billing') === true ? { ...answer, errorCode: ErrorCode.INVALID_REQUEST } : answer
+    return transactionalId?.startsWith('billing') === true
+      ? { ...answer, errorCode: ErrorCode.INVALID_REQUEST }
+      : answer
   })
   const told: string[] = []
-  const { seen, stop } = run(t, client, { ...billing, onError: error => told.push(String(error)) }, ({ value }) => { if (String(value) === 'a') fail() })
+  const { seen, stop } = run(t, client, { ...billing, onError: error => told.push(String(error)) }, ({ value }) => {
+    if (String(value) === 'a') fail()
+  })
   await until(async () => (await deadLettersOf(client)).length === 1)
   await stop()
   t.same(seen.toSorted(), ['a/1', 'a/2', 'a/3', 'b/1'])
@@ -146,7 +154,12 @@ t.test('messages are worked on one at a time, and a failure cannot be stored for
   const partitions = [{ index: 0, committedOffset: 0, committedMetadata: 'starts=3' }]
   await until(async () => {
     await raw.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['billing'] }) // which makes one
-    const { topics } = await raw.call(offsetCommit, 7, { groupId: 'billing', generationIdOrMemberEpoch: -1, memberId: '', topics: [{ name: 'orders', partitions }] })
+    const { topics } = await raw.call(offsetCommit, 7, {
+      groupId: 'billing',
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      topics: [{ name: 'orders', partitions }]
+    })
     return topics[0]!.partitions[0]!.errorCode === 0
   })
   let failures = 0

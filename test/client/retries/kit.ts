@@ -1,6 +1,12 @@
 /** Consumers whose work fails as the test says, and what they leave behind. */
 import type { Test } from 'tap'
-import { type Broker, type DeadLetter, type RetriedMessage, type RetryingConsumerOptions, RingMQ } from '../../../src/index.ts'
+import {
+  type Broker,
+  type DeadLetter,
+  type RetriedMessage,
+  type RetryingConsumerOptions,
+  RingMQ
+} from '../../../src/index.ts'
 
 export const soon = { maxRetries: 2, initialDelay: 20, maxDelay: 50 } as const
 export const billing = { group: 'billing', topics: ['orders'], retry: soon } satisfies RetryingConsumerOptions
@@ -12,7 +18,9 @@ export function connect (t: Test, { address }: Pick<Broker, 'address'>): RingMQ 
 }
 
 export async function order (client: RingMQ, values: readonly string[], topic = 'orders'): Promise<void> {
-  await client.producer({ transactionalId: 'shop' }).transaction(tx => { for (const value of values) tx.send({ topic, key: value, value, headers: { from: 'shop' } }) })
+  await client.producer({ transactionalId: 'shop' }).transaction(tx => {
+    for (const value of values) tx.send({ topic, key: value, value, headers: { from: 'shop' } })
+  })
 }
 
 export interface Running {
@@ -20,11 +28,17 @@ export interface Running {
   readonly seen: string[]
   readonly ended: Promise<void>
   /** Ends the consumer, and resolves when it has ended. */
-  stop (): Promise<void>
+  stop(): Promise<void>
 }
 
 /** Runs until it is stopped, at the latest with the test. */
-export function run (t: Test, client: RingMQ, options: RetryingConsumerOptions, work: (message: RetriedMessage) => void | Promise<void>, concurrency?: number): Running {
+export function run (
+  t: Test,
+  client: RingMQ,
+  options: RetryingConsumerOptions,
+  work: (message: RetriedMessage) => void | Promise<void>,
+  concurrency?: number
+): Running {
   const seen: string[] = []
   const end = new AbortController()
   const running = client.retryingConsumer({ onError: () => {}, ...options }).run(async message => {

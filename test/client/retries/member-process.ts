@@ -10,7 +10,9 @@ const preload = join(import.meta.dirname, '../../../scripts/node-version.cjs')
 
 /** Processes that this one must not leave behind. */
 const living = new Set<ChildProcess>()
-process.once('exit', () => { for (const child of living) child.kill('SIGKILL') })
+process.once('exit', () => {
+  for (const child of living) child.kill('SIGKILL')
+})
 
 export class MemberProcess {
   /** Resolves when it has ended and everything is read that it printed. */
@@ -20,7 +22,10 @@ export class MemberProcess {
   /** @param hear  told of each line that it prints */
   constructor (address: string, name: string, hear: (line: string) => void) {
     // NODE_OPTIONS may make every child load the test runner's hooks.
-    this.#child = spawn(process.execPath, ['-r', preload, program, address, name], { env: { ...process.env, NODE_OPTIONS: '' }, stdio: ['ignore', 'pipe', 'inherit'] })
+    this.#child = spawn(process.execPath, ['-r', preload, program, address, name], {
+      env: { ...process.env, NODE_OPTIONS: '' },
+      stdio: ['ignore', 'pipe', 'inherit']
+    })
     const { stdout } = this.#child
     living.add(this.#child)
     createInterface({ input: stdout! }).on('line', hear)

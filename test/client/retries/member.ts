@@ -11,13 +11,15 @@ const [broker, name] = process.argv.slice(2) as [string, string]
 
 let isFirst = true
 
-await new RingMQ({ brokers: broker }).retryingConsumer({ ...billing, transactionalId: name, onError: () => {} }).run(({ value, attempt }) => {
-  console.log(`begin ${value}`)
-  // Who is killed leaves nothing behind, and the next one would compile all again.
-  if (isFirst) flushCompileCache()
-  isFirst = false
-  if (String(value) === 'poison') process.kill(process.pid, 'SIGKILL')
-  const number = Number(value)
-  if (number % 3 === 0 || (number % 2 === 0 && attempt === 1)) throw new Error(`not ${value}`)
-  console.log(`done ${value}`)
-})
+await new RingMQ({ brokers: broker }).retryingConsumer({ ...billing, transactionalId: name, onError: () => {} }).run(
+  ({ value, attempt }) => {
+    console.log(`begin ${value}`)
+    // Who is killed leaves nothing behind, and the next one would compile all again.
+    if (isFirst) flushCompileCache()
+    isFirst = false
+    if (String(value) === 'poison') process.kill(process.pid, 'SIGKILL')
+    const number = Number(value)
+    if (number % 3 === 0 || (number % 2 === 0 && attempt === 1)) throw new Error(`not ${value}`)
+    console.log(`done ${value}`)
+  }
+)

@@ -14,7 +14,9 @@ t.test('a redrive reaches only the group that failed', async t => {
   t.teardown(async () => await client.close())
   await client.admin().createTopic({ name: 'orders', partitions: 2 })
   for (let first = 0; first < messages; first += atOnce) {
-    await client.producer().sendBatch(Array.from({ length: atOnce }, (_, i) => ({ topic: 'orders', key: String(first + i), value: String(first + i) })))
+    await client.producer().sendBatch(
+      Array.from({ length: atOnce }, (_, i) => ({ topic: 'orders', key: String(first + i), value: String(first + i) }))
+    )
   }
   const seen: Record<string, string[]> = { billing: [], shipping: [] }
   let failures = 0
@@ -30,9 +32,13 @@ t.test('a redrive reaches only the group that failed', async t => {
       throw new Error('down')
     }, { signal: stop.signal })
   })
-  const lettersOf = async (group: string): Promise<number> => (await Array.fromAsync(client.deadLetters({ group, topic: 'orders' }).list())).length
+  const lettersOf = async (group: string): Promise<number> =>
+    (await Array.fromAsync(client.deadLetters({ group, topic: 'orders' }).list())).length
   await until(() => failures >= 2 * messages, 'both groups fail')
-  await until(async () => await lettersOf('billing') === messages && await lettersOf('shipping') === messages, 'all are dead letters')
+  await until(
+    async () => await lettersOf('billing') === messages && await lettersOf('shipping') === messages,
+    'all are dead letters'
+  )
   isDown = false
   t.equal(await client.deadLetters({ group: 'billing', topic: 'orders' }).redrive({ all: true }), messages)
   await until(() => seen.billing!.length >= messages, 'billing has them')

@@ -32,17 +32,41 @@ for (const version of [2, 1]) {
     })
     await until(async () => seen.includes('chair/3') && (await deadLettersOf(client)).length > 0)
     await stop()
-    t.same(seen.toSorted(), ['book/1', 'chair/1', 'chair/2', 'chair/3', 'lamp/1', 'unicorn/1', 'unicorn/2', 'unicorn/3'])
+    t.same(seen.toSorted(), [
+      'book/1',
+      'chair/1',
+      'chair/2',
+      'chair/3',
+      'lamp/1',
+      'unicorn/1',
+      'unicorn/2',
+      'unicorn/3'
+    ])
     const letters = await deadLettersOf(client)
-    t.match(letters, [{ topic: 'orders', key: Buffer.from('unicorn'), value: Buffer.from('unicorn'), headers: { from: Buffer.from('shop') }, attempts: 3, error: 'TypeError: no unicorn', firstFailure: Date, lastFailure: Date }])
+    t.match(letters, [{
+      topic: 'orders',
+      key: Buffer.from('unicorn'),
+      value: Buffer.from('unicorn'),
+      headers: { from: Buffer.from('shop') },
+      attempts: 3,
+      error: 'TypeError: no unicorn',
+      firstFailure: Date,
+      lastFailure: Date
+    }])
     const [{ firstFailure, lastFailure, timestamp }] = letters as [any]
     t.ok(timestamp <= firstFailure.getTime() && firstFailure.getTime() + 60 <= lastFailure.getTime())
     t.same(await valuesIn(broker.address, 'orders.billing.dlq'), ['unicorn'])
 
     const cluster = new Cluster({ brokers: [parseAddress(broker.address)!], timeoutMs: 30_000 })
     t.teardown(() => cluster.close())
-    const settings = async (topic: string): Promise<Record<string, string>> => Object.fromEntries((await cluster.topicSettings(topic)).map(({ name, value }) => [name, value]))
-    const shared = { 'ringmq.retry.of': 'orders/billing', 'ringmq.dedup': 'off', 'max.message.bytes': String(1048588 + 65536), 'retention.ms': '5000000' }
+    const settings = async (topic: string): Promise<Record<string, string>> =>
+      Object.fromEntries((await cluster.topicSettings(topic)).map(({ name, value }) => [name, value]))
+    const shared = {
+      'ringmq.retry.of': 'orders/billing',
+      'ringmq.dedup': 'off',
+      'max.message.bytes': String(1048588 + 65536),
+      'retention.ms': '5000000'
+    }
     t.same(await settings('orders.billing.retry'), { ...shared, 'ringmq.delay': 'true' })
     t.same(await settings('orders.billing.dlq'), shared)
     t.equal((await cluster.topic('orders.billing.retry')).partitions.length, 2)
@@ -53,12 +77,16 @@ t.test('without retries a failure is final, also of a message that brings header
   const broker = await openBroker(t)
   const client = connect(t, broker)
   const headers = { 'ringmq-delay-ms': 'long', 'ringmq-dlq-attempts': '7', 'ringmq-dlq-topic': 'others', more: null }
-  await client.producer({ transactionalId: 'shop' }).transaction(tx => { for (const value of ['a', 'b']) tx.send({ topic: 'orders', value, headers }) })
+  await client.producer({ transactionalId: 'shop' }).transaction(tx => {
+    for (const value of ['a', 'b']) tx.send({ topic: 'orders', value, headers })
+  })
   const { seen, stop } = run(t, client, { ...billing, retry: { maxRetries: 0, topicSuffix: '.failed' } }, failing('a'))
   await until(() => seen.length === 2)
   await stop()
   t.same(seen, ['a/1', 'b/1'])
-  const letters = await Array.fromAsync(client.deadLetters({ group: 'billing', topic: 'orders', retry: { topicSuffix: '.failed' } }).list())
+  const letters = await Array.fromAsync(
+    client.deadLetters({ group: 'billing', topic: 'orders', retry: { topicSuffix: '.failed' } }).list()
+  )
   t.match(letters, [{ topic: 'orders', offset: 0, attempts: 1, headers: { more: null } }])
   t.same(await valuesIn(broker.address, 'orders.billing.failed'), ['a'])
 })
@@ -71,29 +99,49 @@ t.test('a topic of retries that takes no more holds its partition up, and no oth
   t.teardown(() => cluster.close())
   // Keys, and so also their retries, of two partitions.
   const keys = Array.from({ length: 20 }, (_, i) => `order-${i}`)
-  const [full, free] = [0, 1].map(partition => keys.filter(key => keyPartition(Buffer.from(key), 2) === partition)) as [string[], string[]]
+  const [full, free] = [0, 1].map(partition => keys.filter(key => keyPartition(Buffer.from(key), 2) === partition)) as [
+    string[],
+    string[]
+  ]
   const waiting = { topic: 'orders', partition: 0, offset: 0, key: full[0]!, value: 'first' }
-  await client.deadLetters({ group: 'billing', topic: 'orders', retry: { initialDelay: '1h', maxDelay: '1h' } }).handleFailedMessage(waiting, new Error('no'))
+  await client.deadLetters({ group: 'billing', topic: 'orders', retry: { initialDelay: '1h', maxDelay: '1h' } })
+    .handleFailedMessage(waiting, new Error('no'))
   await cluster.alterTopicSettings('orders.billing.retry', [{ name: 'ringmq.pending.max', value: '1' }])
   await order(client, [full[0]!, full[1]!, free[0]!])
   const told: string[] = []
-  const { seen, stop } = run(t, client, { ...billing, onError: error => told.push(String(error)) }, failing(full[0]!, free[0]!))
+  const { seen, stop } = run(
+    t,
+    client,
+    { ...billing, onError: error => told.push(String(error)) },
+    failing(full[0]!, free[0]!)
+  )
   await until(() => told.length > 1 && seen.includes(`${free[0]}/3`), 'it says so')
-  t.match(told[0], /the failed messages of orders\/0 cannot be stored, and the group does not go on there before they are: .*ringmq\.pending\.max/)
+  t.match(
+    told[0],
+    /the failed messages of orders\/0 cannot be stored, and the group does not go on there before they are: .*ringmq\.pending\.max/
+  )
   await order(client, [full[2]!, free[1]!])
   await until(() => seen.includes(`${free[1]}/1`), 'the other partition goes on')
   t.notOk(seen.includes(`${full[2]}/1`))
   await cluster.alterTopicSettings('orders.billing.retry', [{ name: 'ringmq.pending.max', value: null }])
   await until(() => seen.includes(`${full[0]}/3`) && seen.includes(`${full[2]}/1`))
   await stop()
-  t.same(seen.toSorted(), [full[0], free[0]].flatMap(key => [1, 2, 3].map(attempt => `${key}/${attempt}`)).concat([full[1], full[2], free[1]].map(key => `${key}/1`)).sort(), 'nothing was worked on twice')
+  t.same(
+    seen.toSorted(),
+    [full[0], free[0]].flatMap(key => [1, 2, 3].map(attempt => `${key}/${attempt}`)).concat(
+      [full[1], full[2], free[1]].map(key => `${key}/1`)
+    ).sort(),
+    'nothing was worked on twice'
+  )
 })
 
 t.test('several messages at once, and those with the same key in their order', async t => {
   const broker = await openBroker(t)
   const client = connect(t, broker)
   const names = Array.from({ length: 40 }, (_, i) => `${i % 8}:${Math.floor(i / 8)}`)
-  await client.producer({ transactionalId: 'shop' }).transaction(tx => { for (const value of names) tx.send({ topic: 'orders', key: value.slice(0, 1), value }) })
+  await client.producer({ transactionalId: 'shop' }).transaction(tx => {
+    for (const value of names) tx.send({ topic: 'orders', key: value.slice(0, 1), value })
+  })
   const active = new Set<string>()
   let most = 0
   const done: string[] = []
@@ -110,7 +158,12 @@ t.test('several messages at once, and those with the same key in their order', a
   await until(async () => done.length === 39 && (await deadLettersOf(client)).length === 1)
   await stop()
   t.equal(most, 3)
-  for (let key = 0; key < 8; key++) t.same(done.filter(name => name.startsWith(`${key}:`)), names.filter(name => name.startsWith(`${key}:`) && name !== '5:2'))
+  for (let key = 0; key < 8; key++) {
+    t.same(
+      done.filter(name => name.startsWith(`${key}:`)),
+      names.filter(name => name.startsWith(`${key}:`) && name !== '5:2')
+    )
+  }
   t.equal(seen.length, 42)
   await t.rejects(client.retryingConsumer(billing).run(() => {}, { concurrency: 0 }), { code: 'INVALID_ARGUMENT' })
 })
@@ -120,7 +173,11 @@ t.test('with the mode `wait` messages stay in order, and others go on', async t 
   const client = connect(t, broker)
   await order(client, ['a', 'b', 'c', 'd'])
   await order(client, ['x', 'y'], 'others')
-  const { seen, stop } = run(t, client, { ...billing, topics: ['orders', 'others'], retry: { mode: 'wait', maxRetries: 2, initialDelay: 300 } }, message => {
+  const { seen, stop } = run(t, client, {
+    ...billing,
+    topics: ['orders', 'others'],
+    retry: { mode: 'wait', maxRetries: 2, initialDelay: 300 }
+  }, message => {
     failing('b')(message)
     if (String(message.value) === 'c' && message.attempt < 3) throw new Error('later')
   })
@@ -136,7 +193,12 @@ t.test('restarts while a message waits do not count against it', async t => {
   const client = connect(t, broker)
   await order(client, ['a', 'b'])
   for (let start = 0; start < 6; start++) {
-    const { seen, stop } = run(t, client, { ...billing, retry: { mode: 'wait', initialDelay: '1h', maxDelay: '1h' } }, failing('b'))
+    const { seen, stop } = run(
+      t,
+      client,
+      { ...billing, retry: { mode: 'wait', initialDelay: '1h', maxDelay: '1h' } },
+      failing('b')
+    )
     await until(() => seen.includes('b/1'))
     await stop()
   }
@@ -163,9 +225,16 @@ t.test('a topic that belongs to somebody else is refused', async t => {
   const raw = await openClient(t, broker)
   await createTopic(raw, 'orders.billing.retry', 1, { 'ringmq.delay': 'true', 'ringmq.retry.of': 'orders/others' })
   const client = connect(t, broker)
-  await t.rejects(client.retryingConsumer(billing).run(() => {}), { code: 'INVALID_CONFIG', message: /^topic orders\.billing\.retry exists, but .*ringmq\.retry\.of is orders\/others in place of orders\/billing;/ })
+  await t.rejects(client.retryingConsumer(billing).run(() => {}), {
+    code: 'INVALID_CONFIG',
+    message:
+      /^topic orders\.billing\.retry exists, but .*ringmq\.retry\.of is orders\/others in place of orders\/billing;/
+  })
   await createTopic(raw, 'orders.mails.dlq')
-  await t.rejects(client.retryingConsumer({ ...billing, group: 'mails' }).run(() => {}), { code: 'INVALID_CONFIG', message: /ringmq\.retry\.of is not set/ })
+  await t.rejects(client.retryingConsumer({ ...billing, group: 'mails' }).run(() => {}), {
+    code: 'INVALID_CONFIG',
+    message: /ringmq\.retry\.of is not set/
+  })
   const deadLetters = client.deadLetters({ group: 'mails', topic: 'orders' })
   await t.rejects(deadLetters.drop({ all: true }), { code: 'INVALID_CONFIG' })
   await t.rejects(Array.fromAsync(deadLetters.list()), { code: 'INVALID_CONFIG' })
@@ -182,7 +251,10 @@ t.test('a group that begins with new messages still reads all of its retries', a
     return first.seen.length > 0
   })
   await first.stop()
-  await until(async () => (await valuesIn(broker.address, 'orders.billing.retry')).length > 0, 'it is delivered while nobody reads')
+  await until(
+    async () => (await valuesIn(broker.address, 'orders.billing.retry')).length > 0,
+    'it is delivered while nobody reads'
+  )
   const second = run(t, client, options, () => {})
   await until(() => [...first.seen, ...second.seen].includes('new/2'))
   await second.stop()

@@ -12,7 +12,11 @@ const once = { ...billing, retry: { maxRetries: 1, initialDelay: 1 } }
 t.test('a message that fits only compressed, with repeated headers and an error that has a cause', async t => {
   const client = connect(t, await openBroker(t))
   const value = Buffer.alloc(2_000_000, 'row')
-  await client.producer({ compression: 'gzip' }).send({ topic: 'orders', value, headers: { via: ['a', null, 'b'], from: 'shop' } })
+  await client.producer({ compression: 'gzip' }).send({
+    topic: 'orders',
+    value,
+    headers: { via: ['a', null, 'b'], from: 'shop' }
+  })
   const given: RetriedMessage[] = []
   run(t, client, once, message => {
     if (given.push(message) < 3) throw new TypeError('fetch failed', { cause: new Error('read ECONNRESET') })
@@ -32,8 +36,15 @@ t.test('a message that fits only compressed, with repeated headers and an error 
 t.test('it can be put away in a transaction of the program, and one too large to be delayed is a dead letter', async t => {
   const client = connect(t, await openBroker(t))
   const deadLetters = client.deadLetters({ group: 'billing', topic: 'orders' })
-  const failed = (bytes: number): Parameters<typeof deadLetters.handleFailedMessage>[0] => ({ topic: 'orders', partition: 0, offset: 0, value: Buffer.alloc(bytes) })
-  const { due } = await client.producer().transaction(async transaction => await deadLetters.handleFailedMessage(failed(2_000_000), new Error('no'), { transaction }))
+  const failed = (bytes: number): Parameters<typeof deadLetters.handleFailedMessage>[0] => ({
+    topic: 'orders',
+    partition: 0,
+    offset: 0,
+    value: Buffer.alloc(bytes)
+  })
+  const { due } = await client.producer().transaction(async transaction =>
+    await deadLetters.handleFailedMessage(failed(2_000_000), new Error('no'), { transaction })
+  )
   t.type(due, Date)
   t.same(await deadLetters.handleFailedMessage(failed(25 * 2 ** 20), new Error('no')), { due: null })
   t.equal((await deadLettersOf(client))[0]!.value!.length, 25 * 2 ** 20)

@@ -15,7 +15,8 @@ const spans = await startSdk()
 t.beforeEach(() => spans.reset())
 const tracer = trace.getTracer('shop')
 /** Runs work within a span of the program. */
-const within = async <R>(name: string, work: () => Promise<R>): Promise<R> => await tracer.startActiveSpan(name, async span => await work().finally(() => span.end()))
+const within = async <R>(name: string, work: () => Promise<R>): Promise<R> =>
+  await tracer.startActiveSpan(name, async span => await work().finally(() => span.end()))
 const idOf = (span: EndedSpan | undefined): string | undefined => span?.spanContext().spanId
 const parentOf = (span: EndedSpan | undefined): string | undefined => span?.parentSpanContext?.spanId
 const linksOf = (span: EndedSpan | undefined): string[] => span!.links.map(({ context }) => context.spanId)
@@ -24,13 +25,17 @@ const traceparent = (span: EndedSpan): string => `00-${span.spanContext().traceI
 t.test('a message carries the trace of who sent it to the work for it, and on', async t => {
   const { client, broker } = await openNumbers(t)
   const producer = client.producer()
-  await within('order', async () => await producer.send({ topic: 'numbers', key: 'a', value: '1', headers: { source: 'web' } }))
+  await within(
+    'order',
+    async () => await producer.send({ topic: 'numbers', key: 'a', value: '1', headers: { source: 'web' } })
+  )
   const stop = new AbortController()
   const seen: ConsumedMessage[] = []
-  const running = within('start-up', async () => await client.consumer(group).forEach(async message => {
-    seen.push(message)
-    await producer.send({ ...message, topic: 'copies' })
-  }, { signal: stop.signal }))
+  const running = within('start-up', async () =>
+    await client.consumer(group).forEach(async message => {
+      seen.push(message)
+      await producer.send({ ...message, topic: 'copies' })
+    }, { signal: stop.signal }))
   const [copied] = await spans.named('send copies')
   const [order] = await spans.named('order')
   const [sent] = await spans.named('send numbers')
@@ -39,11 +44,19 @@ t.test('a message carries the trace of who sent it to the work for it, and on', 
   stop.abort()
   await running
   const [startUp] = await spans.named('start-up')
-  t.same(spans.all.filter(span => parentOf(span) === idOf(startUp)), [], 'what a consumer does has nothing to do with how it began')
+  t.same(
+    spans.all.filter(span => parentOf(span) === idOf(startUp)),
+    [],
+    'what a consumer does has nothing to do with how it began'
+  )
   t.same([sent, processed, copied].map(parentOf), [order, sent, processed].map(idOf))
   t.same([sent, processed, copied].map(span => span!.kind), [SpanKind.PRODUCER, SpanKind.CONSUMER, SpanKind.PRODUCER])
   t.same(seen[0]!.headers, { source: Buffer.from('web'), traceparent: Buffer.from(traceparent(sent!)) })
-  const endpoint = { 'messaging.client.id': 'ringmq', 'server.address': '127.0.0.1', 'server.port': Number(broker.address.split(':')[1]) }
+  const endpoint = {
+    'messaging.client.id': 'ringmq',
+    'server.address': '127.0.0.1',
+    'server.port': Number(broker.address.split(':')[1])
+  }
   t.same(sent!.attributes, {
     ...endpoint,
     'messaging.system': 'kafka',
@@ -93,7 +106,10 @@ t.test('loops and polls have a span for each portion, and go on with a trace by 
   await client.producer().sendBatch([{ topic: 'numbers', value: '1' }, { topic: 'numbers', value: '2' }])
   const [sent] = spans.all
   for await (const { headers, offset } of client.consumer(group)) {
-    const sender = propagation.extract(ROOT_CONTEXT, headers, { keys: Object.keys, get: (headers: ConsumedMessage['headers'], name) => headers[name]?.toString() })
+    const sender = propagation.extract(ROOT_CONTEXT, headers, {
+      keys: Object.keys,
+      get: (headers: ConsumedMessage['headers'], name) => headers[name]?.toString()
+    })
     await context.with(sender, async () => await within('work', async () => {}))
     if (offset === 1) break
   }
@@ -109,7 +125,11 @@ t.test('loops and polls have a span for each portion, and go on with a trace by 
 
 t.test('what the program says of a trace stays as it is', async t => {
   const { broker, client } = await openNumbers(t)
-  const headers = { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01', tracestate: 'vendor=1', baggage: 'a=b' }
+  const headers = {
+    traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01',
+    tracestate: 'vendor=1',
+    baggage: 'a=b'
+  }
   await within('order', async () => await client.producer().send({ topic: 'numbers', value: '1', headers }))
   await client.producer().send({ topic: 'numbers', value: '2', headers })
   await client.producer().send({ topic: 'numbers', value: '3', headers: { baggage: 'a=b' } })
@@ -129,7 +149,8 @@ t.test('a message that fails keeps its trace until it is a dead letter', async t
     seen.push(message)
     throw new RangeError('no number')
   })
-  const letters = async (): Promise<object[]> => await Array.fromAsync(client.deadLetters({ group: 'readers', topic: 'numbers' }).list())
+  const letters = async (): Promise<object[]> =>
+    await Array.fromAsync(client.deadLetters({ group: 'readers', topic: 'numbers' }).list())
   await until(async () => (await letters()).length === 1)
   await stop()
   const [sent] = await spans.named('send numbers')
@@ -148,12 +169,23 @@ t.test('a message that fails keeps its trace until it is a dead letter', async t
 t.test('delayed, ordered, half and transactional messages carry the trace', async t => {
   const { broker, client } = await openNumbers(t)
   const topic = 'numbers'
-  const half = client.transactionProducer({ group: 'shop', topics: [topic], listener: { executeLocalTransaction: () => 'commit', checkLocalTransaction: () => 'unknown' } })
+  const half = client.transactionProducer({
+    group: 'shop',
+    topics: [topic],
+    listener: { executeLocalTransaction: () => 'commit', checkLocalTransaction: () => 'unknown' }
+  })
   const ordered = client.orderedProducer()
   // Both wait for the same answer: where these groups belong.
-  await Promise.all(['first', 'fifth'].map(async name => await within(name, async () => await ordered.sendSingleOrderedMessage(topic, 'a', 'a', 'ordered'))))
+  await Promise.all(
+    ['first', 'fifth'].map(async name =>
+      await within(name, async () => await ordered.sendSingleOrderedMessage(topic, 'a', 'a', 'ordered'))
+    )
+  )
   await within('second', async () => await half.sendTransactional({ topic, value: 'half' }))
-  await within('third', async () => await client.producer({ transactionalId: 'shop' }).transaction(tx => { tx.send({ topic, value: 'transactional' }) }))
+  await within('third', async () =>
+    await client.producer({ transactionalId: 'shop' }).transaction(tx => {
+      tx.send({ topic, value: 'transactional' })
+    }))
   await within('fourth', async () => await client.delayedProducer().produceDelayed({ topic, value: 'delayed' }, 1))
   await until(async () => (await recordsIn(broker.address, topic)).length === 5)
   const sent = await spans.named('send numbers', 5)
@@ -163,7 +195,10 @@ t.test('delayed, ordered, half and transactional messages carry the trace', asyn
     return `${value} ${programs.get(parentOf(span))}`
   })
   t.same(found.sort(), ['delayed fourth', 'half second', 'ordered fifth', 'ordered first', 'transactional third'])
-  t.ok(sent.some(({ attributes }) => /-0-\d+$/.test(String(attributes['messaging.message.id']))), 'the id of the delayed message')
+  t.ok(
+    sent.some(({ attributes }) => /-0-\d+$/.test(String(attributes['messaging.message.id']))),
+    'the id of the delayed message'
+  )
 })
 
 t.test('traces go to other clients, and come from them', async t => {

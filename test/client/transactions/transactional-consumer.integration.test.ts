@@ -1,6 +1,12 @@
 /** From input to output, exactly once: while work fails, consumers come and go, and brokers do. */
 import t, { type Test } from 'tap'
-import { type ConsumedMessage, RingMQ, RingMQError, type Transaction, type TransactionalConsumerOptions } from '../../../src/index.ts'
+import {
+  type ConsumedMessage,
+  RingMQ,
+  RingMQError,
+  type Transaction,
+  type TransactionalConsumerOptions
+} from '../../../src/index.ts'
 import { parseAddress } from '../../../src/base/address.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { retrying } from '../../../src/client/deadlines.ts'
@@ -14,7 +20,12 @@ t.setTimeout(600_000)
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))
 const sorted = (values: readonly string[]): string[] => values.toSorted((a, b) => Number(a) - Number(b))
-const billing = { group: 'billing', topics: ['orders'], retries: 1000, onError: () => {} } satisfies TransactionalConsumerOptions
+const billing = {
+  group: 'billing',
+  topics: ['orders'],
+  retries: 1000,
+  onError: () => {}
+} satisfies TransactionalConsumerOptions
 
 function connect (t: Test, brokers: readonly string[]): RingMQ {
   const client = new RingMQ({ brokers })
@@ -23,7 +34,9 @@ function connect (t: Test, brokers: readonly string[]): RingMQ {
 }
 
 async function order (client: RingMQ, values: readonly string[]): Promise<void> {
-  await client.producer({ transactionalId: 'shop' }).transaction(tx => { for (const value of values) tx.send({ topic: 'orders', key: value, value }) })
+  await client.producer({ transactionalId: 'shop' }).transaction(tx => {
+    for (const value of values) tx.send({ topic: 'orders', key: value, value })
+  })
 }
 
 /** Sends an invoice for each order. */
@@ -59,11 +72,12 @@ t.test('a consumer that joins waits for the work under way, and nothing is done 
   await order(clients[0]!, numbers(50))
   const working = Promise.withResolvers<void>()
   const portions = [0, 0]
-  const run = async (i: number): Promise<void> => await clients[i]!.transactionalConsumer({ ...billing, maxMessages: 5 }).run(async (orders, tx) => {
-    portions[i]!++
-    if (portions[0] === 2) working.resolve()
-    await invoice(orders, tx)
-  })
+  const run = async (i: number): Promise<void> =>
+    await clients[i]!.transactionalConsumer({ ...billing, maxMessages: 5 }).run(async (orders, tx) => {
+      portions[i]!++
+      if (portions[0] === 2) working.resolve()
+      await invoice(orders, tx)
+    })
   const first = run(0)
   await working.promise
   const second = run(1)
@@ -87,11 +101,12 @@ t.test('work that never ends holds up the others until its time is up', async t 
   await order(clients[0]!, ['0'])
   const { promise: working, resolve: work } = Promise.withResolvers<void>()
   let attempts = 0
-  const run = async (client: RingMQ): Promise<void> => await client.transactionalConsumer({ ...billing, timeout: '1s' }).run(async (orders, tx) => {
-    await invoice(orders, tx)
-    work()
-    if (++attempts === 1) await new Promise(() => {})
-  })
+  const run = async (client: RingMQ): Promise<void> =>
+    await client.transactionalConsumer({ ...billing, timeout: '1s' }).run(async (orders, tx) => {
+      await invoice(orders, tx)
+      work()
+      if (++attempts === 1) await new Promise(() => {})
+    })
   const first = run(clients[0]!)
   await working
   const second = run(clients[1]!)
@@ -129,24 +144,36 @@ t.test('brokers come and go, and each order gets one invoice', async t => {
   const addresses = [...brokers.running.values()].map(({ address }) => address)
   const cluster = new Cluster({ brokers: addresses.map(address => parseAddress(address)!), timeoutMs: 30_000 })
   t.teardown(() => cluster.close())
-  for (const topic of ['orders', 'invoices']) await retrying(30_000, async () => await cluster.createTopic(topic, 3, 3), error => error instanceof RingMQError && error.canRetry)
+  for (const topic of ['orders', 'invoices']) {
+    await retrying(
+      30_000,
+      async () => await cluster.createTopic(topic, 3, 3),
+      error => error instanceof RingMQError && error.canRetry
+    )
+  }
   const client = connect(t, addresses)
   let done = 0
-  const working = client.transactionalConsumer({ ...billing, maxMessages: 20, transactionalId: 'billing-1' }).run(async (orders, tx) => {
-    await invoice(orders, tx)
-    done += orders.length
-  })
+  const working = client.transactionalConsumer({ ...billing, maxMessages: 20, transactionalId: 'billing-1' }).run(
+    async (orders, tx) => {
+      await invoice(orders, tx)
+      done += orders.length
+    }
+  )
   const progress = { isDone: false, sent: 0 }
   const sending = (async () => {
     const shop = connect(t, addresses).producer({ transactionalId: 'shop' })
     while (!progress.isDone) {
       const values = numbers(progress.sent + 10).slice(progress.sent)
-      await shop.transaction(tx => { for (const value of values) tx.send({ topic: 'orders', key: value, value }) })
+      await shop.transaction(tx => {
+        for (const value of values) tx.send({ topic: 'orders', key: value, value })
+      })
       progress.sent += 10
       await until(() => progress.isDone || progress.sent < done + 200, 'the work keeps up')
     }
   })()
-  sending.catch(() => { progress.isDone = true })
+  sending.catch(() => {
+    progress.isDone = true
+  })
   for (const index of [1, 2]) {
     for (const change of [async () => await brokers.stop(index), async () => await brokers.start(index)]) {
       const before = done
@@ -196,19 +223,30 @@ t.test('the time-out of another producer counts as a failure of the work, and th
   await order(client, ['0'])
   const never = new Promise<void>(() => {})
   const other = client.producer({ transactionalId: 'other', timeout: 1 })
-  for (const consumer of [client.transactionalConsumer({ ...billing, retries: 2 }), client.consumer({ ...billing, retries: 2 })]) {
+  for (const consumer of [
+    client.transactionalConsumer({ ...billing, retries: 2 }),
+    client.consumer({ ...billing, retries: 2 })
+  ]) {
     const stop = new AbortController()
     let attempts = 0
-    await t.rejects(consumer.run(async () => {
-      if (++attempts > 3) stop.abort()
-      await other.transaction(async () => await never)
-    }, { signal: stop.signal }), { code: 'TRANSACTION_TIMEOUT' })
+    await t.rejects(
+      consumer.run(async () => {
+        if (++attempts > 3) stop.abort()
+        await other.transaction(async () => await never)
+      }, { signal: stop.signal }),
+      { code: 'TRANSACTION_TIMEOUT' }
+    )
     t.equal(attempts, 3)
   }
 
   const stop = new AbortController()
   const told: unknown[] = []
-  const onError = (error: unknown): void => { if (told.push(error) === 2) stop.abort() }
-  await client.transactionalConsumer({ ...billing, retries: 0, timeout: '100ms', onError }).run(async () => await never, { signal: stop.signal })
+  const onError = (error: unknown): void => {
+    if (told.push(error) === 2) stop.abort()
+  }
+  await client.transactionalConsumer({ ...billing, retries: 0, timeout: '100ms', onError }).run(
+    async () => await never,
+    { signal: stop.signal }
+  )
   t.match(told, [{ code: 'TRANSACTION_TIMEOUT' }, { code: 'TRANSACTION_TIMEOUT' }])
 })

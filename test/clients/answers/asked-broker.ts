@@ -50,15 +50,24 @@ export class AskedBroker {
   }
 
   async #prepare (): Promise<void> {
-    const offered = await this.#client.call(apiVersions, 3, { clientSoftwareName: 'answers', clientSoftwareVersion: '1' })
-    for (const { apiKey, minVersion, maxVersion } of offered.apiKeys) this.#versions.set(apiKey, [minVersion, maxVersion])
+    const offered = await this.#client.call(apiVersions, 3, {
+      clientSoftwareName: 'answers',
+      clientSoftwareVersion: '1'
+    })
+    for (const { apiKey, minVersion, maxVersion } of offered.apiKeys) {
+      this.#versions.set(apiKey, [minVersion, maxVersion])
+    }
     this.#topicId = await createTopic(this.#client, this.#topic, 2, { 'retention.ms': forever })
     for (let batch = 0; batch < 3; batch++) {
       const records = batchOf(['one', 'two'], { timestamp: recordsMs + batch })
       await untilReady(async () => await append(this.#client, this.#topic, 0, records))
     }
-    for (const keyType of [0, 1]) await untilReady(async () => await this.#client.call(findCoordinator, 3, { key: 'any', keyType }))
-    await untilReady(async () => await this.#client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 0 }))
+    for (const keyType of [0, 1]) {
+      await untilReady(async () => await this.#client.call(findCoordinator, 3, { key: 'any', keyType }))
+    }
+    await untilReady(async () =>
+      await this.#client.call(initProducerId, 4, { transactionalId: null, transactionTimeoutMs: 0 })
+    )
     const { brokers, topics, clusterId } = await this.#client.call(metadata, 12, { topics: [{ name: this.#topic }] })
     this.#nodeId = brokers[0]!.nodeId
     this.#epoch = topics[0]!.partitions[0]!.leaderEpoch
@@ -72,16 +81,33 @@ export class AskedBroker {
 
   /** Returns the answer's values by their paths. A connection that ends in place of an answer is one of them. */
   async ask ({ api, request, keep }: Question, version: number): Promise<Map<string, string>> {
-    const facts = { version, topic: this.#topic, topicId: this.#topicId, epoch: this.#epoch, nodeId: this.#nodeId, kept: this.#kept }
+    const facts = {
+      version,
+      topic: this.#topic,
+      topicId: this.#topicId,
+      epoch: this.#epoch,
+      nodeId: this.#nodeId,
+      kept: this.#kept
+    }
     try {
       let response = await this.#client.call(apis[api], version, request(facts), answerMsMax)
       // The last transaction has not ended everywhere: clients ask again, too.
-      for (let tries = 0; tries < 100 && (response as { errorCode?: number }).errorCode === ErrorCode.CONCURRENT_TRANSACTIONS; tries++) {
+      for (
+        let tries = 0;
+        tries < 100 && (response as { errorCode?: number }).errorCode === ErrorCode.CONCURRENT_TRANSACTIONS;
+        tries++
+      ) {
         await pause(50)
         response = await this.#client.call(apis[api], version, request(facts), answerMsMax)
       }
       keep?.(response, facts)
-      return flatten(response, { words: this.#words, topic: this.#topic, version, epoch: this.#epoch, nowMs: Date.now() })
+      return flatten(response, {
+        words: this.#words,
+        topic: this.#topic,
+        version,
+        epoch: this.#epoch,
+        nowMs: Date.now()
+      })
     } catch (error) {
       this.#client.close()
       this.#client = await RawClient.connect(this.#address, answerMsMax)

@@ -7,25 +7,56 @@ import { flatten, type Run } from './flatten.ts'
 import { knownDifferences } from './known-differences.ts'
 import { questions } from './questions.ts'
 
-const run: Run = { words: new Map([['a'.repeat(32), 't']]), topic: 'answers-1', version: 3, epoch: 1, nowMs: 1_800_000_000_000 }
+const run: Run = {
+  words: new Map([['a'.repeat(32), 't']]),
+  topic: 'answers-1',
+  version: 3,
+  epoch: 1,
+  nowMs: 1_800_000_000_000
+}
 const partition = (index: number, errorCode = 0): object => ({ index, errorCode, leaderEpoch: 1 })
 
 t.test('what differs from run to run is left out', t => {
-  const answer = { throttleTimeMs: 7, errorMessage: 'sorry', at: run.nowMs + 5, topics: [{ name: 'answers-1-made-3', topicId: 'a'.repeat(32), partitions: [partition(0)] }] }
-  t.same([...flatten(answer, run)], [
-    ['errorMessage', '<text>'], ['at', '<now>'], ['topics[]', 't-made-VERSION'], ['topics[t-made-VERSION].name', 't-made-VERSION'], ['topics[t-made-VERSION].topicId', 't'],
-    ['topics[t-made-VERSION].partitions[]', '0'], ['topics[t-made-VERSION].partitions[0].index', '0'], ['topics[t-made-VERSION].partitions[0].errorCode', '0'], ['topics[t-made-VERSION].partitions[0].leaderEpoch', 'epoch+0']
-  ])
+  const answer = {
+    throttleTimeMs: 7,
+    errorMessage: 'sorry',
+    at: run.nowMs + 5,
+    topics: [{ name: 'answers-1-made-3', topicId: 'a'.repeat(32), partitions: [partition(0)] }]
+  }
+  t.same(
+    [...flatten(answer, run)],
+    [
+      ['errorMessage', '<text>'],
+      ['at', '<now>'],
+      ['topics[]', 't-made-VERSION'],
+      ['topics[t-made-VERSION].name', 't-made-VERSION'],
+      ['topics[t-made-VERSION].topicId', 't'],
+      ['topics[t-made-VERSION].partitions[]', '0'],
+      ['topics[t-made-VERSION].partitions[0].index', '0'],
+      ['topics[t-made-VERSION].partitions[0].errorCode', '0'],
+      ['topics[t-made-VERSION].partitions[0].leaderEpoch', 'epoch+0']
+    ]
+  )
   t.end()
 })
 
 t.test('one line for what is the same in many versions, and for an element that only one answer has', t => {
   const compare = (version: number): ReturnType<typeof differencesOf> =>
-    differencesOf(flatten({ partitions: [partition(0, 3), partition(1)] }, run), flatten({ partitions: [partition(0)] }, run), version)
+    differencesOf(
+      flatten({ partitions: [partition(0, 3), partition(1)] }, run),
+      flatten({ partitions: [partition(0)] }, run),
+      version
+    )
   t.same(merged([...compare(4), ...compare(5)]), [
-    { path: 'partitions[]', versions: '4–5', kafka: 'also 1', ringmq: 'also nothing' }, { path: 'partitions[0].errorCode', versions: '4–5', kafka: '3', ringmq: '0' }
+    { path: 'partitions[]', versions: '4–5', kafka: 'also 1', ringmq: 'also nothing' },
+    { path: 'partitions[0].errorCode', versions: '4–5', kafka: '3', ringmq: '0' }
   ])
-  t.same(differencesOf(new Map([['', 'closed']]), flatten({ errorCode: 0 }, run), 1), [{ path: 'answer', version: 1, kafka: 'closed', ringmq: 'there' }])
+  t.same(differencesOf(new Map([['', 'closed']]), flatten({ errorCode: 0 }, run), 1), [{
+    path: 'answer',
+    version: 1,
+    kafka: 'closed',
+    ringmq: 'there'
+  }])
   t.end()
 })
 
@@ -38,6 +69,11 @@ t.test('each API that RingMQ shares with Kafka is asked', t => {
 t.test('each row of docs/reference/protocol.md is about a question that is asked', t => {
   const known = knownDifferences()
   t.ok(known.length > 10)
-  for (const { api, title } of known) t.ok(questions.some(question => question.api === api && (title === '' || question.title === title)), `${api}, ${title}`)
+  for (const { api, title } of known) {
+    t.ok(
+      questions.some(question => question.api === api && (title === '' || question.title === title)),
+      `${api}, ${title}`
+    )
+  }
   t.end()
 })

@@ -16,9 +16,15 @@ export interface MergedDifference {
 }
 
 /** Elements that only one list has are named by the difference of the lists, and not told of again. */
-export function differencesOf (kafka: ReadonlyMap<string, string>, ringmq: ReadonlyMap<string, string>, version: number): Difference[] {
+export function differencesOf (
+  kafka: ReadonlyMap<string, string>,
+  ringmq: ReadonlyMap<string, string>,
+  version: number
+): Difference[] {
   const ended = [kafka.get(''), ringmq.get('')]
-  if (ended[0] !== ended[1]) return [{ path: 'answer', version, kafka: ended[0] ?? 'there', ringmq: ended[1] ?? 'there' }]
+  if (ended[0] !== ended[1]) {
+    return [{ path: 'answer', version, kafka: ended[0] ?? 'there', ringmq: ended[1] ?? 'there' }]
+  }
   return [...new Set([...kafka.keys(), ...ringmq.keys()])].flatMap(path => {
     const [theirs, ours] = [kafka.get(path), ringmq.get(path)]
     if (theirs === ours || (theirs ?? '') + (ours ?? '') === '' || isOnlyInOne(path, kafka, ringmq)) return []
@@ -37,7 +43,8 @@ function namesBut (names = '', others = ''): string {
 /** Whether an element on the way to this value is in one list only. */
 function isOnlyInOne (path: string, ...answers: ReadonlyArray<ReadonlyMap<string, string>>): boolean {
   return [...path.matchAll(/\[([^\]]+)\]/g)].some(({ index, 1: name }) =>
-    answers.some(answer => !(answer.get(`${path.slice(0, index)}[]`) ?? '').split(' ').includes(name!)))
+    answers.some(answer => !(answer.get(`${path.slice(0, index)}[]`) ?? '').split(' ').includes(name!))
+  )
 }
 
 export function merged (differences: readonly Difference[]): MergedDifference[] {

@@ -2,7 +2,20 @@
 import { zeroUuid } from '../../../src/protocol/schema.ts'
 
 /** What names an element of a list: its place says nothing. */
-const keys = ['name', 'transactionalId', 'index', 'topicId', 'groupId', 'apiKey', 'resourceName', 'key', 'memberId', 'brokerId', 'nodeId', 'replicaId'] as const
+const keys = [
+  'name',
+  'transactionalId',
+  'index',
+  'topicId',
+  'groupId',
+  'apiKey',
+  'resourceName',
+  'key',
+  'memberId',
+  'brokerId',
+  'nodeId',
+  'replicaId'
+] as const
 const epochs = new Set(['leaderEpoch', 'committedLeaderEpoch', 'epoch'])
 const numbersOfRun = new Set(['producerId', 'port', 'finalizedFeaturesEpoch'])
 const texts = new Set(['errorMessage', 'message', 'documentation'])
@@ -26,8 +39,9 @@ export function flatten (answer: unknown, run: Run): Map<string, string> {
   const values = new Map<string, string>()
   const add = (path: string, value: unknown): void => {
     if (Array.isArray(value)) {
-      if (value.length > 0 && value.every(element => typeof element !== 'object')) values.set(path, `[${value.map(element => wordOf('', element, run)).join(' ')}]`)
-      else {
+      if (value.length > 0 && value.every(element => typeof element !== 'object')) {
+        values.set(path, `[${value.map(element => wordOf('', element, run)).join(' ')}]`)
+      } else {
         const elements = named(value, run)
         values.set(`${path}[]`, elements.map(([name]) => name).toSorted().join(' '))
         for (const [name, element] of elements) add(`${path}[${name}]`, element)
@@ -44,7 +58,9 @@ export function flatten (answer: unknown, run: Run): Map<string, string> {
 function named (elements: readonly Record<string, unknown>[], run: Run): Array<[string, unknown]> {
   const seen = new Map<string, number>()
   return elements.map(element => {
-    const key = keys.find(key => element[key] !== undefined && element[key] !== null && element[key] !== '' && element[key] !== zeroUuid)
+    const key = keys.find(key =>
+      element[key] !== undefined && element[key] !== null && element[key] !== '' && element[key] !== zeroUuid
+    )
     const name = key === undefined ? 'unnamed' : wordOf('', element[key], run)
     const count = (seen.get(name) ?? 0) + 1
     seen.set(name, count)
@@ -63,6 +79,15 @@ function wordOf (field: string, value: unknown, { words, topic, version, epoch, 
   if (typeof value !== 'string') return String(value)
   // Kafka has a text for success too.
   if (texts.has(field)) return value === '' || value === 'NONE' ? 'null' : '<text>'
-  if (value.startsWith(topic)) return wordOf('', `t${value.slice(topic.length).replace(new RegExp(`-${version}(?=$|-)`), '-VERSION')}`, { words, topic, version, epoch, nowMs })
-  return words.get(value) ?? value.replace(/[0-9a-f]{8}-?([0-9a-f]{4}-?){3}[0-9a-f]{12}$/, id => /^(.)\1*$/.test(id) ? id : '<uuid>')
+  if (value.startsWith(topic)) {
+    return wordOf('', `t${value.slice(topic.length).replace(new RegExp(`-${version}(?=$|-)`), '-VERSION')}`, {
+      words,
+      topic,
+      version,
+      epoch,
+      nowMs
+    })
+  }
+  return words.get(value) ??
+    value.replace(/[0-9a-f]{8}-?([0-9a-f]{4}-?){3}[0-9a-f]{12}$/, id => /^(.)\1*$/.test(id) ? id : '<uuid>')
 }

@@ -9,7 +9,7 @@ export interface KnownDifference {
   readonly title: string
   /** As `topics[].partitions[].errorCode`; `*` stands for anything. */
   readonly path: string
-  covers (question: Question, path: string): boolean
+  covers(question: Question, path: string): boolean
 }
 
 const page = join(import.meta.dirname, '../../../docs/reference/protocol.md')
@@ -24,7 +24,9 @@ export function knownDifferences (): KnownDifference[] {
       api: api!,
       title: title!,
       path: path!,
-      covers: (question, found) => question.api === api && (title === '' || question.title === title) && (pattern.test(found) || pattern.test(found.replace(/\[[^\]]*\]/g, '[]')))
+      covers: (question, found) =>
+        question.api === api && (title === '' || question.title === title) &&
+        (pattern.test(found) || pattern.test(found.replace(/\[[^\]]*\]/g, '[]')))
     }
   })
 }

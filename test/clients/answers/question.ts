@@ -29,11 +29,18 @@ interface Options<Name extends ApiName> {
   readonly keep?: (response: ResponseToRead<Apis[Name]>, facts: Facts) => void
 }
 
-export type Asked<Name extends ApiName> = Readonly<Record<string, ((facts: Facts) => RequestToWrite<Apis[Name]>) | [(facts: Facts) => RequestToWrite<Apis[Name]>, Options<Name>]>>
+export type Asked<Name extends ApiName> = Readonly<
+  Record<
+    string,
+    ((facts: Facts) => RequestToWrite<Apis[Name]>) | [(facts: Facts) => RequestToWrite<Apis[Name]>, Options<Name>]
+  >
+>
 
 export function of<Name extends ApiName> (api: Name, asked: Asked<Name>): Question[] {
   return Object.entries(asked).map(([title, entry]) => {
-    const [request, options]: [(facts: Facts) => unknown, Options<Name>] = typeof entry === 'function' ? [entry, {}] : entry
+    const [request, options]: [(facts: Facts) => unknown, Options<Name>] = typeof entry === 'function'
+      ? [entry, {}]
+      : entry
     return { api, title, request, versions: options.versions ?? [0, Infinity], keep: options.keep }
   })
 }

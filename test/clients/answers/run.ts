@@ -20,7 +20,9 @@ import { knownDifferences } from './known-differences.ts'
 import type { Question } from './question.ts'
 import { questions } from './questions.ts'
 
-const { values } = parseArgs({ options: { api: { type: 'string' }, kafka: { type: 'string' }, broker: { type: 'string' } } })
+const { values } = parseArgs({
+  options: { api: { type: 'string' }, kafka: { type: 'string' }, broker: { type: 'string' } }
+})
 const chosen = values.api?.split(',')
 const asked = questions.filter(({ api }) => chosen?.includes(api) ?? true)
 const directory = await mkdtemp(join(tmpdir(), 'ringmq-answers-'))
@@ -36,8 +38,13 @@ try {
 /** Returns how many differences are new, or known in vain. */
 async function compare (): Promise<number> {
   const topic = `answers-${randomUUID().slice(0, 8)}`
-  const [kafka, ringmq] = await Promise.all([kafkaAddress(), ownAddress()].map(async address => await AskedBroker.open(await address, topic)))
-  stops.push(() => { kafka!.close(); ringmq!.close() })
+  const [kafka, ringmq] = await Promise.all(
+    [kafkaAddress(), ownAddress()].map(async address => await AskedBroker.open(await address, topic))
+  )
+  stops.push(() => {
+    kafka!.close()
+    ringmq!.close()
+  })
   const known = knownDifferences()
   const used = new Set<object>()
   let answers = 0
@@ -55,14 +62,18 @@ async function compare (): Promise<number> {
       if (reason !== undefined) used.add(reason)
       else {
         failures++
-        console.log(`${question.api} ${versions}, ${question.title}: ${path}\n    Kafka   ${kafka}\n    RingMQ  ${ringmq}`)
+        console.log(
+          `${question.api} ${versions}, ${question.title}: ${path}\n    Kafka   ${kafka}\n    RingMQ  ${ringmq}`
+        )
       }
     }
   }
   for (const row of known) {
     if (used.has(row) || (chosen !== undefined && !chosen.includes(row.api))) continue
     failures++
-    console.log(`${row.api}, ${row.title}: ${row.path}: docs/reference/protocol.md names this difference, and there is none`)
+    console.log(
+      `${row.api}, ${row.title}: ${row.path}: docs/reference/protocol.md names this difference, and there is none`
+    )
   }
   console.log(`${answers} answers compared, ${used.size} known differences, ${failures} others`)
   return failures
@@ -78,7 +89,10 @@ function last ({ api, versions }: Question, ...brokers: readonly AskedBroker[]):
 
 async function kafkaAddress (): Promise<string> {
   if (values.kafka !== undefined) return values.kafka
-  const { server, port } = await startKafka(join(directory, 'kafka'), { heapMegabytes: 512, settings: [`offsets.topic.num.partitions=${groupsTopic.partitions}`] })
+  const { server, port } = await startKafka(join(directory, 'kafka'), {
+    heapMegabytes: 512,
+    settings: [`offsets.topic.num.partitions=${groupsTopic.partitions}`]
+  })
   stops.push(async () => await server.stop())
   return `127.0.0.1:${port}`
 }

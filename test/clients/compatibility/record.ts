@@ -21,14 +21,31 @@ import { type Recorded, readRecorded, writeRecorded } from './recorded.ts'
 import { RequestProxy, type SeenRequest } from './request-proxy.ts'
 import { software } from './software.ts'
 
-const checks = ['quick', 'values', 'codecs', 'idempotent', 'group', 'topics', 'discovery', 'cooperative', 'transactions']
+const checks = [
+  'quick',
+  'values',
+  'codecs',
+  'idempotent',
+  'group',
+  'topics',
+  'discovery',
+  'cooperative',
+  'transactions'
+]
 const apiNames = new Map((Object.values(apis) as AnyApi[]).map(({ key, name }) => [key, name]))
 /** What the checks themselves send. They use kafkajs to make topics and to read what others have written: that is its own work, too. */
-const idsOfChecks: Readonly<Record<string, string | undefined>> = { 'clients-test': 'kafkajs', 'stored-batches': undefined, raw: undefined }
+const idsOfChecks: Readonly<Record<string, string | undefined>> = {
+  'clients-test': 'kafkajs',
+  'stored-batches': undefined,
+  raw: undefined
+}
 
 /** Results that also know whose they are, and which requests came meanwhile. */
 class RecordedResults extends Results {
-  readonly clients = new Map<string, { readonly checks: Record<string, boolean>, readonly versions: Map<string, Set<number>> }>()
+  readonly clients = new Map<
+    string,
+    { readonly checks: Record<string, boolean>, readonly versions: Map<string, Set<number>> }
+  >()
   #current = ''
 
   override async run (title: string, work: () => Promise<void>): Promise<boolean> {
@@ -57,7 +74,9 @@ const { values } = parseArgs({ options: { client: { type: 'string' } } })
 const names = values.client?.split(',')
 const isChosen = ({ name }: { readonly name: string }): boolean => names?.includes(name) ?? name !== ringmq.name
 const known = [...clients, ...jobClients].map(({ name }) => name)
-for (const name of names ?? []) if (!known.includes(name)) throw new Error(`--client ${name}: there are ${known.join(', ')}`)
+for (const name of names ?? []) {
+  if (!known.includes(name)) throw new Error(`--client ${name}: there are ${known.join(', ')}`)
+}
 
 const results = new RecordedResults()
 const directory = await mkdtemp(join(tmpdir(), 'ringmq-compatibility-'))
@@ -65,7 +84,10 @@ const proxy = await RequestProxy.start(request => results.see(request))
 const broker = await startOwnBroker(directory, ['--advertised-port', String(proxy.port)])
 try {
   proxy.brokerPort = Number(broker.address.split(':')[1])
-  await runSuite({ broker: `127.0.0.1:${proxy.port}`, clients: clients.filter(isChosen), checks, fileBytes: 0 }, results)
+  await runSuite(
+    { broker: `127.0.0.1:${proxy.port}`, clients: clients.filter(isChosen), checks, fileBytes: 0 },
+    results
+  )
 } finally {
   await broker.stop()
   proxy.close()
@@ -77,9 +99,23 @@ const recorded: Record<string, Recorded> = { ...readRecorded() }
 for (const [client, { checks, versions }] of results.clients) {
   // Others only show what the checks did with them.
   if (Object.keys(checks).length === 0) continue
-  const requests = Object.fromEntries([...versions].sort(([a], [b]) => a < b ? -1 : 1).map(([name, seen]) => [name, [...seen].sort((a, b) => a - b).join(', ')]))
+  const requests = Object.fromEntries(
+    [...versions].sort(([a], [b]) => a < b ? -1 : 1).map((
+      [name, seen]
+    ) => [name, [...seen].sort((a, b) => a - b).join(', ')])
+  )
   const { title, language, version } = software[client]!
-  recorded[client] = { title, language, version: await version(), checks, requests: jobClients.some(({ name }) => name === client) ? null : requests }
+  recorded[client] = {
+    title,
+    language,
+    version: await version(),
+    checks,
+    requests: jobClients.some(({ name }) => name === client) ? null : requests
+  }
 }
-writeRecorded(Object.fromEntries(Object.keys(software).flatMap(client => recorded[client] === undefined ? [] : [[client, recorded[client]]])))
+writeRecorded(
+  Object.fromEntries(
+    Object.keys(software).flatMap(client => recorded[client] === undefined ? [] : [[client, recorded[client]]])
+  )
+)
 results.finish()

@@ -14,11 +14,18 @@ t.test('a client works through it', async t => {
   proxy.brokerPort = broker.port
   const producer = quietKafka(`127.0.0.1:${proxy.port}`).producer()
   await producer.connect()
-  const [stored] = await producer.send({ topic: 'orders', messages: [{ value: 'x'.repeat(200_000) }, { value: 'paid' }] })
+  const [stored] = await producer.send({
+    topic: 'orders',
+    messages: [{ value: 'x'.repeat(200_000) }, { value: 'paid' }]
+  })
   await producer.disconnect()
   t.equal(stored!.baseOffset, '0')
   t.ok(seen.every(({ clientId }) => clientId === 'clients-test'))
-  t.same([...new Set(seen.map(({ apiKey }) => apiKey))].sort((a, b) => a - b), [0, 3, 18], 'Produce, Metadata and ApiVersions')
+  t.same(
+    [...new Set(seen.map(({ apiKey }) => apiKey))].sort((a, b) => a - b),
+    [0, 3, 18],
+    'Produce, Metadata and ApiVersions'
+  )
 })
 
 t.test('requests arrive byte by byte, and together', async t => {

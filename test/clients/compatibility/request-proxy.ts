@@ -34,7 +34,9 @@ export class RequestProxy {
     return proxy
   }
 
-  get port (): number { return (this.#server.address() as AddressInfo).port }
+  get port (): number {
+    return (this.#server.address() as AddressInfo).port
+  }
 
   close (): void {
     this.#server.close()
@@ -67,7 +69,11 @@ class RequestHeaders {
       if (this.#begun.length < 14) return
       const end = 14 + Math.max(this.#begun.readInt16BE(12), 0)
       if (this.#begun.length < end) return
-      this.#onRequest({ apiKey: this.#begun.readInt16BE(4), version: this.#begun.readInt16BE(6), clientId: this.#begun.toString('utf8', 14, end) })
+      this.#onRequest({
+        apiKey: this.#begun.readInt16BE(4),
+        version: this.#begun.readInt16BE(6),
+        clientId: this.#begun.toString('utf8', 14, end)
+      })
       this.#bytesToSkip = 4 + this.#begun.readInt32BE(0) - end
       rest = this.#begun.subarray(end)
       this.#begun = Buffer.alloc(0)

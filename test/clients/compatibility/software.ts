@@ -9,18 +9,21 @@ import { olderJavaVersion } from '../java.ts'
 export interface Software {
   readonly title: string
   readonly language: string
-  version (): string | Promise<string>
+  version(): string | Promise<string>
 }
 
 const npm = (name: string): Software => ({
   title: name,
   language: 'Node.js',
-  version: () => (JSON.parse(readFileSync(join(projectRoot, 'node_modules', name, 'package.json'), 'utf8')) as { version: string }).version
+  version: () =>
+    (JSON.parse(readFileSync(join(projectRoot, 'node_modules', name, 'package.json'), 'utf8')) as { version: string })
+      .version
 })
 const listed = (title: string, language: string, list: string, name: string): Software => ({
   title,
   language,
-  version: () => new RegExp(`${name}(?:==| v)(\\S+)`).exec(readFileSync(join(import.meta.dirname, '..', list), 'utf8'))![1]!
+  version: () =>
+    new RegExp(`${name}(?:==| v)(\\S+)`).exec(readFileSync(join(import.meta.dirname, '..', list), 'utf8'))![1]!
 })
 const python = (name: string): Software => listed(name, 'Python', 'python/requirements.txt', `(?:^|\\n)${name}`)
 const go = (title: string, module: string): Software => listed(title, 'Go', 'go/go.mod', module)
@@ -32,7 +35,11 @@ export const software: Readonly<Record<string, Software>> = {
   kcat: {
     title: 'kcat',
     language: 'C',
-    version: async () => (await runProgram('kcat', ['-V'], { withinMs: 60_000 })).stdout.replace(/^[^]*Version (\S+) .*(librdkafka \S+)[^]*$/, '$1 ($2)')
+    version: async () =>
+      (await runProgram('kcat', ['-V'], { withinMs: 60_000 })).stdout.replace(
+        /^[^]*Version (\S+) .*(librdkafka \S+)[^]*$/,
+        '$1 ($2)'
+      )
   },
   'confluent-kafka': python('confluent-kafka'),
   'franz-go': go('franz-go', 'github.com/twmb/franz-go'),

@@ -37,7 +37,9 @@ export class Commits {
       const index = this.#count % groupsCount
       const groupId = `without-members-${index}`
       const found = (await committedOffsets(this.#client, groupId, this.#topic, [0])).get(0)!
-      if (found !== this.#acknowledged[index]) throw new Error(`${groupId} has ${found}, acknowledged was ${this.#acknowledged[index]}`)
+      if (found !== this.#acknowledged[index]) {
+        throw new Error(`${groupId} has ${found}, acknowledged was ${this.#acknowledged[index]}`)
+      }
       await commitOffset(this.#client, groupId, this.#topic, 0, this.#count)
       this.#acknowledged[index] = this.#count
     }

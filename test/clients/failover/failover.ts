@@ -123,7 +123,11 @@ function firstReleaseIsUpgraded (root: string): Play {
     async run ({ cluster, step, loseGroups }) {
       const raftAddress = (index: number): string => cluster.nodes[index]!.place.raftAddress
       // Brokers get their numbers by their addresses.
-      const [holder, ...others] = [...isOld].sort((a, b) => raftAddress(a) < raftAddress(b) ? -1 : 1) as [number, number, number]
+      const [holder, ...others] = [...isOld].sort((a, b) => raftAddress(a) < raftAddress(b) ? -1 : 1) as [
+        number,
+        number,
+        number
+      ]
       const upgrade = async (index: number): Promise<void> => {
         isOld.delete(index)
         await cluster.start(index)
@@ -158,7 +162,8 @@ function oneBecomesThree (): Play {
         for (const { index } of cluster.nodes) await cluster.start(index)
         await cluster.isWhole()
         const places = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }))
-        const first = (await cluster.look([])).brokers.find(({ port }) => port === cluster.nodes[0]!.place.clientPort)!.nodeId
+        const first =
+          (await cluster.look([])).brokers.find(({ port }) => port === cluster.nodes[0]!.place.clientPort)!.nodeId
         await asAdmin(cluster, async admin => {
           const others = (await admin.status()).brokers.map(({ nodeId }) => nodeId).filter(id => id !== first)
           await admin.reassign(places.map(place => ({ ...place, replicas: [...others, first] })), true)
@@ -166,7 +171,9 @@ function oneBecomesThree (): Play {
         await cluster.isHealthy(topic, healthyMsMax)
         await cluster.isHealthy(groupsTopic.name, healthyMsMax)
         // Clients ask for the brokers every five minutes, or when another one leads. Some know no others than those of the last answer.
-        await asAdmin(cluster, async admin => { for (const place of places) await admin.electPreferred(place) })
+        await asAdmin(cluster, async admin => {
+          for (const place of places) await admin.electPreferred(place)
+        })
       })
       await step('kill -9 of the first broker', async () => await cluster.kill(0))
     }
@@ -181,7 +188,12 @@ async function allBrokers (cluster: Cluster): Promise<void> {
 /** @throws when the cluster is not as it should be; how the groups are is said in lines of their own */
 async function perform ({ each, start, run }: Play, results: Results, clients: readonly Client[]): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'ringmq-failover-'))
-  const cluster = await Cluster.prepare({ ...each === undefined ? {} : { each }, network: await openNetwork('plain', 3), folder, flags: ['--threads', '1'] })
+  const cluster = await Cluster.prepare({
+    ...each === undefined ? {} : { each },
+    network: await openNetwork('plain', 3),
+    folder,
+    flags: ['--threads', '1']
+  })
   const brokers = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })
   let feed: Feed | undefined
   let commits: Commits | undefined
@@ -218,7 +230,11 @@ async function perform ({ each, start, run }: Play, results: Results, clients: r
     commits = new Commits(brokers, topic)
     await step('all join', async () => {
       const target = { broker: cluster.addresses.join(), topic }
-      for (const group of await Promise.all(clients.map(async client => await WatchedGroup.join(client, target, groupAtHome(client.name), partitions)))) groups.add(group)
+      for (
+        const group of await Promise.all(
+          clients.map(async client => await WatchedGroup.join(client, target, groupAtHome(client.name), partitions))
+        )
+      ) groups.add(group)
     })
     await run({ cluster, step, loseGroups })
   } catch (error) {
@@ -235,7 +251,7 @@ async function perform ({ each, start, run }: Play, results: Results, clients: r
 
 /** The id of a group that lives in the partition of all. */
 function groupAtHome (name: string): string {
-  for (let number = 0; ; number++) {
+  for (let number = 0;; number++) {
     const id = `${name}-${number}`
     if (groupPartition(id, groupsTopic.partitions) === home) return id
   }
@@ -255,9 +271,15 @@ async function moveCoordinator (cluster: Cluster): Promise<void> {
   const before = await coordinator(cluster)
   let next: number | undefined
   await asAdmin(cluster, async admin => {
-    const place = (await admin.placed([])).find(({ topic, partition }) => topic === groupsTopic.name && partition === home)!
+    const place = (await admin.placed([])).find(({ topic, partition }) =>
+      topic === groupsTopic.name && partition === home
+    )!
     next ??= place.replicas.find(id => id !== place.leader)!
-    await admin.reassign([{ topic: place.topic, partition: home, replicas: [next!, ...place.replicas.filter(id => id !== next)] }])
+    await admin.reassign([{
+      topic: place.topic,
+      partition: home,
+      replicas: [next!, ...place.replicas.filter(id => id !== next)]
+    }])
     await admin.electPreferred(place)
   })
   if (await coordinator(cluster) === before) throw new Error('the coordinator has not moved')
@@ -265,7 +287,10 @@ async function moveCoordinator (cluster: Cluster): Promise<void> {
 
 /** @param work  may be done twice: a broker can be too busy to say that it has been done */
 async function asAdmin (cluster: Cluster, work: (admin: ClusterAdmin) => Promise<void>): Promise<void> {
-  const connection = new AdminConnection({ brokers: cluster.nodes.map(({ place }) => ({ host: place.host, port: place.clientPort })), timeoutMs: 30_000 })
+  const connection = new AdminConnection({
+    brokers: cluster.nodes.map(({ place }) => ({ host: place.host, port: place.clientPort })),
+    timeoutMs: 30_000
+  })
   let last: unknown
   try {
     await cluster.eventually(() => `the controller does what it is asked: ${String(last)}`, healthyMsMax, async () => {

@@ -58,7 +58,11 @@ export class Feed {
     if (address === undefined) return undefined
     const records = batchOf(Array.from({ length: batchRecords }, () => 'a record'), { timestamp: Date.now() })
     try {
-      const { topics } = await this.#client.call(address, produce, 9, { acks: -1, timeoutMs: 5000, topics: [{ name: this.#topic, partitions: [{ index: partition, records }] }] })
+      const { topics } = await this.#client.call(address, produce, 9, {
+        acks: -1,
+        timeoutMs: 5000,
+        topics: [{ name: this.#topic, partitions: [{ index: partition, records }] }]
+      })
       const { errorCode, baseOffset } = topics[0]!.partitions[0]!
       if (errorCode === 0) return baseOffset
     } catch { /* the broker is gone, or says nothing */ }

@@ -17,7 +17,12 @@ const groupId = 'readers'
 export async function upgradeOneBroker (root: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'ringmq-upgrade-'))
   let isOld = true
-  const cluster = await Cluster.prepare({ network: await openNetwork('plain', 1), folder, flags: ['--threads', '1'], each: () => isOld ? { root } : {} })
+  const cluster = await Cluster.prepare({
+    network: await openNetwork('plain', 1),
+    folder,
+    flags: ['--threads', '1'],
+    each: () => isOld ? { root } : {}
+  })
   const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 10_000 })
   const restart = async (old: boolean): Promise<void> => {
     await cluster.stop(0)
@@ -25,10 +30,15 @@ export async function upgradeOneBroker (root: string): Promise<void> {
     await cluster.start(0)
   }
   const endOffset = async (): Promise<number> =>
-    await client.ask(listOffsets, 7, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }] }, ({ topics }) => {
-      const { errorCode, offset } = topics[0]!.partitions[0]!
-      return errorCode === 0 ? offset : undefined
-    })
+    await client.ask(
+      listOffsets,
+      7,
+      { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }] },
+      ({ topics }) => {
+        const { errorCode, offset } = topics[0]!.partitions[0]!
+        return errorCode === 0 ? offset : undefined
+      }
+    )
   try {
     await cluster.start(0)
     await client.createTopic(topic, 1, 1)
@@ -39,7 +49,10 @@ export async function upgradeOneBroker (root: string): Promise<void> {
     assert.ok(end >= written.size, `${end} of ${written.size} records`)
     await commitOffset(client, groupId, topic, 0, end)
 
-    await assert.rejects(restart(true), /cannot start: broker broker-1 works at feature levels 1 to 1; the cluster is at \d+, for good: start a program of a newer version/)
+    await assert.rejects(
+      restart(true),
+      /cannot start: broker broker-1 works at feature levels 1 to 1; the cluster is at \d+, for good: start a program of a newer version/
+    )
     isOld = false
     await cluster.start(0)
     assert.equal(await endOffset(), end)

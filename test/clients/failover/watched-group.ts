@@ -38,10 +38,14 @@ export class WatchedGroup {
     const before = this.#members.map(({ received }) => received.size)
     const missing = new Set(records)
     await until('each member goes on, and no record is skipped', this.#members, () => {
-      for (const { received } of this.#members) for (const record of missing) if (received.has(record)) missing.delete(record)
+      for (const { received } of this.#members) {
+        for (const record of missing) if (received.has(record)) missing.delete(record)
+      }
       return missing.size === 0 && this.#members.every(({ received }, i) => received.size > before[i]!)
     }, withinMs).catch((error: Error) => {
-      throw new Error(`${error.message}; missing are ${missing.size} records: ${[...missing].slice(0, 10).join(' ')}`, { cause: error })
+      throw new Error(`${error.message}; missing are ${missing.size} records: ${[...missing].slice(0, 10).join(' ')}`, {
+        cause: error
+      })
     })
     const ends = new Map<number, number>()
     for (const record of records) {
@@ -49,8 +53,14 @@ export class WatchedGroup {
       ends.set(partition, Math.max(ends.get(partition) ?? 0, offset + 1))
     }
     const deadline = performance.now() + withinMs
-    for (let found = await this.#committed(brokers); [...ends].some(([partition, end]) => found.get(partition)! < end); found = await this.#committed(brokers)) {
-      if (performance.now() > deadline) throw new Error(`not within ${withinMs} ms: ${inspect(found)} are committed, ${inspect(ends)} were read`)
+    for (
+      let found = await this.#committed(brokers);
+      [...ends].some(([partition, end]) => found.get(partition)! < end);
+      found = await this.#committed(brokers)
+    ) {
+      if (performance.now() > deadline) {
+        throw new Error(`not within ${withinMs} ms: ${inspect(found)} are committed, ${inspect(ends)} were read`)
+      }
       await sleep(100)
     }
   }
@@ -61,10 +71,20 @@ export class WatchedGroup {
 
   /** @throws when the coordinator has an older offset than one whose commit was acknowledged before it was asked */
   async findsCommits (brokers: ClusterClient): Promise<void> {
-    const acknowledged = this.#partitions.map(partition => Math.max(-1, ...this.#members.map(({ committed }) => committed.get(partition) ?? -1)))
+    const acknowledged = this.#partitions.map(partition =>
+      Math.max(-1, ...this.#members.map(({ committed }) => committed.get(partition) ?? -1))
+    )
     const found = await this.#committed(brokers)
     const lost = this.#partitions.filter(partition => found.get(partition)! < acknowledged[partition]!)
-    if (lost.length > 0) throw new Error(`lost commits: ${lost.map(partition => `partition ${partition} is at ${found.get(partition)}, acknowledged was ${acknowledged[partition]}`).join(', ')}`)
+    if (lost.length > 0) {
+      throw new Error(
+        `lost commits: ${
+          lost.map(partition =>
+            `partition ${partition} is at ${found.get(partition)}, acknowledged was ${acknowledged[partition]}`
+          ).join(', ')
+        }`
+      )
+    }
   }
 
   /** The broker that had the group in memory has stopped: what was committed there is lost. */
@@ -74,6 +94,8 @@ export class WatchedGroup {
 
   /** A library that hangs is left behind. */
   async leave (): Promise<void> {
-    await Promise.all(this.#members.map(async member => await Promise.race([member.close().catch(() => {}), sleep(leaveMsMax)])))
+    await Promise.all(
+      this.#members.map(async member => await Promise.race([member.close().catch(() => {}), sleep(leaveMsMax)]))
+    )
   }
 }

@@ -39,7 +39,9 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     assert.deepEqual(await client.ask('reserve'), job)
     await is('reserved', { reserves: '1' })
     await client.ask('touch', id)
-    for (const command of ['touch', 'delete', 'reserve-job', 'kick-job']) await refuses('NOT_FOUND', other.ask(command, id))
+    for (const command of ['touch', 'delete', 'reserve-job', 'kick-job']) {
+      await refuses('NOT_FOUND', other.ask(command, id))
+    }
     await client.ask('release', id, 6, 100)
     await is('delayed', { pri: '6', releases: '1' })
     assert.equal(await client.ask('kick', 10), 1)
@@ -50,7 +52,9 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     assert.equal(await client.ask('kick', 10), 0)
     await is('ready', { kicks: '3', reserves: '2', timeouts: '0' })
     await client.ask('delete', id)
-    for (const command of ['delete', 'peek', 'touch', 'kick-job', 'stats-job', 'reserve-job']) await refuses('NOT_FOUND', client.ask(command, id))
+    for (const command of ['delete', 'peek', 'touch', 'kick-job', 'stats-job', 'reserve-job']) {
+      await refuses('NOT_FOUND', client.ask(command, id))
+    }
     await refuses('NOT_FOUND', client.ask('release', id, 0, 0))
     await refuses('NOT_FOUND', client.ask('bury', id, 0))
   },
@@ -80,7 +84,12 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     const id = await client.put('here')
     assert.ok((await client.ask('list-tubes') as string[]).includes(tube))
     assert.partialDeepStrictEqual(await client.stats('stats-tube', tube), {
-      name: tube, 'current-jobs-urgent': '1', 'current-jobs-ready': '1', 'total-jobs': '1', 'current-using': '1', 'current-waiting': '0'
+      name: tube,
+      'current-jobs-urgent': '1',
+      'current-jobs-ready': '1',
+      'total-jobs': '1',
+      'current-using': '1',
+      'current-waiting': '0'
     })
     await refuses('NOT_FOUND', client.stats('stats-tube', `${tube}-missing`))
     if (can('own tubes')) {
@@ -150,7 +159,11 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     assert.deepEqual(await producer.reserve(60), jobs[0])
     await producer.ask('delete', jobs[0]![0])
     await workers[1]!.ask('delete', jobs[1]![0])
-    assert.partialDeepStrictEqual(await producer.stats('stats-tube', tube), { 'total-jobs': '2', 'cmd-delete': '2', 'current-jobs-reserved': '0' })
+    assert.partialDeepStrictEqual(await producer.stats('stats-tube', tube), {
+      'total-jobs': '2',
+      'cmd-delete': '2',
+      'current-jobs-reserved': '0'
+    })
   },
 
   async [`${workersMany} workers do ${jobsMany} jobs, each once`] ({ connect }) {
@@ -177,14 +190,20 @@ export const jobChecks: Readonly<Record<string, (scene: Scene) => Promise<void>>
     const before = await client.stats('stats')
     const id = await client.put('counted')
     const after = await client.stats('stats')
-    for (const name of ['cmd-put', 'total-jobs', 'cmd-stats']) assert.ok(Number(after[name]) > Number(before[name]), name)
+    for (const name of ['cmd-put', 'total-jobs', 'cmd-stats']) {
+      assert.ok(Number(after[name]) > Number(before[name]), name)
+    }
     assert.match(after.version!, /^"?\d/)
     await client.ask('delete', id)
   }
 }
 
 /** @param server  HOST:PORT */
-export async function runJobCheck (check: (scene: Scene) => Promise<void>, client: JobClient, server: string): Promise<void> {
+export async function runJobCheck (
+  check: (scene: Scene) => Promise<void>,
+  client: JobClient,
+  server: string
+): Promise<void> {
   const tube = `tube-${randomUUID()}`
   const connections: Connection[] = []
   const connect = async (): Promise<Connection> => {
@@ -201,6 +220,9 @@ export async function runJobCheck (check: (scene: Scene) => Promise<void>, clien
 }
 
 async function refuses (word: string, call: Promise<unknown>): Promise<void> {
-  const error = await call.then(answer => new Error(`answered ${JSON.stringify(answer)}, not ${word}`), (error: Error) => error)
+  const error = await call.then(
+    answer => new Error(`answered ${JSON.stringify(answer)}, not ${word}`),
+    (error: Error) => error
+  )
   if (!(error instanceof Refusal && error.message === word)) throw error
 }

@@ -6,7 +6,9 @@ import type { JobClient } from './connection.ts'
 
 export const jackd: JobClient = {
   name: 'jackd',
-  prepare: async () => { import.meta.resolve('jackd') },
+  prepare: async () => {
+    import.meta.resolve('jackd')
+  },
   command: [process.execPath, join(import.meta.dirname, 'with-jackd.mjs')],
   // Its `pause-tube` has no line's end.
   lacks: ['pause-tube', 'binary bodies', 'empty bodies']

@@ -4,7 +4,7 @@ import { AskedProcess } from '../asked-process.ts'
 export interface JobClient {
   readonly name: string
   /** Installs or builds what it needs. @throws if the client cannot be had */
-  prepare (): Promise<void>
+  prepare(): Promise<void>
   /** The words that start its program. HOST and PORT follow. */
   readonly command: readonly [string, ...string[]]
   /** What it has no way to do. */

@@ -39,15 +39,27 @@ export class Crew {
   start (): void {
     for (let member = 0; member < producers + workers; member++) {
       this.#successes.push(0)
-      this.#members.push(member < producers ? this.#stay(member, this.#produce, () => this.#isProducing) : this.#stay(member, this.#work, () => true))
+      this.#members.push(
+        member < producers
+          ? this.#stay(member, this.#produce, () => this.#isProducing)
+          : this.#stay(member, this.#work, () => true)
+      )
     }
   }
 
   /** Connects to one broker after the other. */
-  async #stay (member: number, work: (connection: Connection, member: number) => Promise<void>, isNeeded: () => boolean): Promise<void> {
+  async #stay (
+    member: number,
+    work: (connection: Connection, member: number) => Promise<void>,
+    isNeeded: () => boolean
+  ): Promise<void> {
     for (let next = member; isNeeded() && !this.#isClosed; next++) {
       const connection = this.#connect(next)
-      await connection.usesOnly(this.#tube).then(async () => await work.call(this, connection, member)).catch((error: unknown) => { this.#lastError = error })
+      await connection.usesOnly(this.#tube).then(async () => await work.call(this, connection, member)).catch(
+        (error: unknown) => {
+          this.#lastError = error
+        }
+      )
       this.#connections.delete(connection)
       await connection.close()
     }
@@ -82,7 +94,10 @@ export class Crew {
   /** Waits until each member has put or deleted some more jobs. */
   async goesOn (): Promise<void> {
     const before = [...this.#successes]
-    await this.#until('each member goes on', () => this.#successes.every((count, member) => count >= before[member]! + 10))
+    await this.#until(
+      'each member goes on',
+      () => this.#successes.every((count, member) => count >= before[member]! + 10)
+    )
   }
 
   /** Waits until no job is left. @throws when a job was lost, or deleted twice */
@@ -100,7 +115,9 @@ export class Crew {
   }
 
   async #until (what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    await until(holds, what).catch((error: unknown) => { throw new Error(String(error), { cause: this.#lastError }) })
+    await until(holds, what).catch((error: unknown) => {
+      throw new Error(String(error), { cause: this.#lastError })
+    })
   }
 
   async close (): Promise<void> {

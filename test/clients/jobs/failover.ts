@@ -16,11 +16,16 @@ export async function jobsFailover (results: Results, clients: readonly JobClien
   const folder = await mkdtemp(join(tmpdir(), 'ringmq-jobs-failover-'))
   const ports = [await freePort(), await freePort(), await freePort()]
   const cluster = await Cluster.prepare({
-    network: await openNetwork('plain', ports.length), folder, flags: ['--threads', '1'], each: broker => ({ env: { RINGMQ_JOBS_PORT: String(ports[broker]) } })
+    network: await openNetwork('plain', ports.length),
+    folder,
+    flags: ['--threads', '1'],
+    each: broker => ({ env: { RINGMQ_JOBS_PORT: String(ports[broker]) } })
   })
   const crews = clients.map(client => new Crew(client, ports.map(port => `127.0.0.1:${port}`)))
   const each = async (what: string, holds: (crew: Crew) => Promise<void>): Promise<void> => {
-    await Promise.all(crews.map(async crew => await results.run(`${what}: ${crew.client.name}`, async () => await holds(crew))))
+    await Promise.all(
+      crews.map(async crew => await results.run(`${what}: ${crew.client.name}`, async () => await holds(crew)))
+    )
   }
   await results.run('the broker that leads the jobs stops, and another one dies', async () => {
     try {

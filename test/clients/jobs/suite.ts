@@ -23,14 +23,24 @@ export async function runJobSuite ({ server, clients, checks }: JobSuiteOptions,
   if (server === undefined && (checks?.includes('jobs-failover') ?? true)) await jobsFailover(results, ready)
 }
 
-async function runJobChecks (results: Results, clients: readonly JobClient[], server: string | undefined): Promise<void> {
+async function runJobChecks (
+  results: Results,
+  clients: readonly JobClient[],
+  server: string | undefined
+): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'ringmq-jobs-'))
   const own = server === undefined ? await startOwnBroker(directory) : undefined
   try {
     for (const client of clients) {
       // They wait for delays most of the time.
-      await Promise.all(Object.entries(jobChecks).map(async ([name, check]) =>
-        await results.run(`${client.name}: ${name}`, async () => await runJobCheck(check, client, server ?? own!.jobsAddress))))
+      await Promise.all(
+        Object.entries(jobChecks).map(async ([name, check]) =>
+          await results.run(
+            `${client.name}: ${name}`,
+            async () => await runJobCheck(check, client, server ?? own!.jobsAddress)
+          )
+        )
+      )
     }
   } finally {
     await own?.stop()

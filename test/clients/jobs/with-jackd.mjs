@@ -15,11 +15,13 @@ client.socket.on('close', () => process.exit(1))
 const pair = ({ id, payload }) => [Number(id), payload.toString('base64')]
 /** jackd leaves the YAML of the server to its users. */
 const list = yaml => [...yaml.matchAll(/^- (.*)$/gm)].map(([, item]) => item)
-const table = yaml => Object.fromEntries([...yaml.matchAll(/^([\w-]+): (.*)$/gm)].map(([, name, value]) => [name, value]))
+const table = yaml =>
+  Object.fromEntries([...yaml.matchAll(/^([\w-]+): (.*)$/gm)].map(([, name, value]) => [name, value]))
 
 const commands = {
   // It sends a Buffer as JSON.
-  put: async (priority, delay, ttr, body) => Number(await client.put(Buffer.from(body, 'base64').toString(), { priority, delay, ttr })),
+  put: async (priority, delay, ttr, body) =>
+    Number(await client.put(Buffer.from(body, 'base64').toString(), { priority, delay, ttr })),
   reserve: async () => pair(await client.reserve()),
   'reserve-with-timeout': async seconds => pair(await client.reserveWithTimeout(seconds)),
   'reserve-job': async id => pair(await client.reserveJob(id)),
@@ -33,7 +35,9 @@ const commands = {
   'peek-ready': async () => pair(await client.peekReady()),
   'peek-delayed': async () => pair(await client.peekDelayed()),
   'peek-buried': async () => pair(await client.peekBuried()),
-  use: async tube => { await client.use(tube) },
+  use: async tube => {
+    await client.use(tube)
+  },
   watch: async tube => await client.watch(tube),
   ignore: async tube => await client.ignore(tube),
   'list-tubes': async () => list(await client.listTubes()),
@@ -46,7 +50,10 @@ const commands = {
 
 for await (const line of createInterface(process.stdin)) {
   const [command, ...args] = JSON.parse(line)
-  const answer = await commands[command](...args).then(answer => ({ answer }), error => ({ refusal: error.response ?? error.message }))
+  const answer = await commands[command](...args).then(
+    answer => ({ answer }),
+    error => ({ refusal: error.response ?? error.message })
+  )
   console.log(JSON.stringify(answer))
 }
 process.exit()

@@ -8,12 +8,25 @@ const end = error => {
   process.exit(1)
 }
 
-const producer = kafka.producer({ transactionalId, transactionTimeout: 10_000, idempotent: true, maxInFlightRequests: 1 })
+const producer = kafka.producer({
+  transactionalId,
+  transactionTimeout: 10_000,
+  idempotent: true,
+  maxInFlightRequests: 1
+})
 await producer.connect()
 // The first transaction ends what an earlier program has left open: before the offsets are asked for.
 await (await producer.transaction()).abort()
-const consumer = kafka.consumer({ groupId, sessionTimeout: 10_000, heartbeatInterval: 500, maxWaitTimeInMs: 200, readUncommitted: false })
-consumer.on('consumer.crash', ({ payload }) => { if (!payload.restart) end(payload.error) })
+const consumer = kafka.consumer({
+  groupId,
+  sessionTimeout: 10_000,
+  heartbeatInterval: 500,
+  maxWaitTimeInMs: 200,
+  readUncommitted: false
+})
+consumer.on('consumer.crash', ({ payload }) => {
+  if (!payload.restart) end(payload.error)
+})
 await consumer.connect()
 await consumer.subscribe({ topic: input, fromBeginning: true })
 await consumer.run({
@@ -25,7 +38,10 @@ await consumer.run({
         await transaction.send({ topic: output, messages: messages.map(({ value }) => ({ partition, value })) })
         if (aborts) await transaction.abort()
         else {
-          await transaction.sendOffsets({ consumerGroupId: groupId, topics: [{ topic: input, partitions: [{ partition, offset: String(Number(messages.at(-1).offset) + 1) }] }] })
+          await transaction.sendOffsets({
+            consumerGroupId: groupId,
+            topics: [{ topic: input, partitions: [{ partition, offset: String(Number(messages.at(-1).offset) + 1) }] }]
+          })
           await transaction.commit()
         }
       }

@@ -14,7 +14,14 @@ const first = await producer.beginTransaction()
 await first.cancel()
 const consumer = new Consumer({ ...common, groupId })
 const stream = await consumer.consume({
-  topics: [input], mode: MessagesStreamModes.COMMITTED, fallbackMode: MessagesStreamFallbackModes.EARLIEST, autocommit: false, isolationLevel: 1, maxWaitTime: 200, sessionTimeout: 10_000, heartbeatInterval: 500
+  topics: [input],
+  mode: MessagesStreamModes.COMMITTED,
+  fallbackMode: MessagesStreamFallbackModes.EARLIEST,
+  autocommit: false,
+  isolationLevel: 1,
+  maxWaitTime: 200,
+  sessionTimeout: 10_000,
+  heartbeatInterval: 500
 })
 let messages = []
 for await (const message of stream) {

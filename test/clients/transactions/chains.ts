@@ -27,11 +27,20 @@ const leaderMsMax = 60_000
 
 export async function chains (results: Results, clients: readonly Client[]): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'ringmq-chains-'))
-  const cluster = await Cluster.start({ network: await openNetwork('plain', 3), folder, flags: ['--threads', '1', '--jobs-port', '0'] })
+  const cluster = await Cluster.start({
+    network: await openNetwork('plain', 3),
+    folder,
+    flags: ['--threads', '1', '--jobs-port', '0']
+  })
   const client = new ClusterClient({ addresses: cluster.addresses, answerMs: 5000 })
   try {
     for (const { name, chain } of clients) {
-      if (chain !== undefined) await results.run(`${name}: exactly once, while brokers and programs die`, async () => await copy({ name, chain, cluster, client }))
+      if (chain !== undefined) {
+        await results.run(
+          `${name}: exactly once, while brokers and programs die`,
+          async () => await copy({ name, chain, cluster, client })
+        )
+      }
     }
   } finally {
     await client.close()
@@ -40,22 +49,35 @@ export async function chains (results: Results, clients: readonly Client[]): Pro
   }
 }
 
-async function copy ({ name, chain, cluster, client }: { name: string, chain: Chain, cluster: Cluster, client: ClusterClient }): Promise<void> {
+async function copy (
+  { name, chain, cluster, client }: { name: string, chain: Chain, cluster: Cluster, client: ClusterClient }
+): Promise<void> {
   const [input, output, group] = [`${name}-in`, `${name}-out`, `${name}-group`]
   for (const topic of [input, output]) await client.createTopic(topic, partitions, cluster.nodes.length)
-  const links = Array.from({ length: chain.isAlone === true ? 1 : programs }, (_, i): Link => ({ broker: cluster.addresses.join(), input, output, group, id: `${name}-${i}` }))
+  const links = Array.from({ length: chain.isAlone === true ? 1 : programs }, (_, i): Link => ({
+    broker: cluster.addresses.join(),
+    input,
+    output,
+    group,
+    id: `${name}-${i}`
+  }))
   const feeding = new AbortController()
   const fed = feed(client, input, feeding.signal)
   const copiers = new Copiers(chain, links)
   const chance = seededChance(firstSeed)
   const killLeader = async (topic: string, partition: number): Promise<void> => {
     let index: number | undefined
-    await cluster.eventually(`${topic}/${partition} has a leader`, leaderMsMax, async () => (index = await cluster.leaderOf(topic, partition)) !== undefined)
+    await cluster.eventually(
+      `${topic}/${partition} has a leader`,
+      leaderMsMax,
+      async () => (index = await cluster.leaderOf(topic, partition)) !== undefined
+    )
     await cluster.kill(index!)
     await sleep(chance.next() * downMsMax)
     await cluster.start(index!)
   }
-  const killCoordinator = async ({ name, partitions }: InternalTopic, key: string): Promise<void> => await killLeader(name, groupPartition(key, partitions))
+  const killCoordinator = async ({ name, partitions }: InternalTopic, key: string): Promise<void> =>
+    await killLeader(name, groupPartition(key, partitions))
   const faults = [
     async () => await killCoordinator(transactionsTopic, links[0]!.id),
     async () => copiers.kill(chance.next()),
@@ -83,6 +105,10 @@ async function copy ({ name, chain, cluster, client }: { name: string, chain: Ch
   } finally {
     feeding.abort()
     await copiers.stop()
-    for (const [text, count] of copiers.endings) console.log(`       ${count} programs ended with: ${text.split('\n').findLast(line => /error/i.test(line)) ?? text}`)
+    for (const [text, count] of copiers.endings) {
+      console.log(
+        `       ${count} programs ended with: ${text.split('\n').findLast(line => /error/i.test(line)) ?? text}`
+      )
+    }
   }
 }

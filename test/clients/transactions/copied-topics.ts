@@ -17,9 +17,16 @@ export async function feed (client: ClusterClient, topic: string, signal: AbortS
   for (let round = 0; !signal.aborted; round++) {
     for (let index = 0; index < partitions; index++) {
       const address = await client.leaderOf(topic, index)
-      const records = batchOf(Array.from({ length: batchRecords }, (_, i) => `${index}/${round}/${i}`), { timestamp: Date.now() })
-      const stored = address !== undefined && await client.call(address, produce, 9, { acks: -1, timeoutMs: 5000, topics: [{ name: topic, partitions: [{ index, records }] }] })
-        .then(({ topics }) => topics[0]!.partitions[0]!.errorCode === 0, () => false)
+      const records = batchOf(Array.from({ length: batchRecords }, (_, i) => `${index}/${round}/${i}`), {
+        timestamp: Date.now()
+      })
+      const stored = address !== undefined &&
+        await client.call(address, produce, 9, {
+          acks: -1,
+          timeoutMs: 5000,
+          topics: [{ name: topic, partitions: [{ index, records }] }]
+        })
+          .then(({ topics }) => topics[0]!.partitions[0]!.errorCode === 0, () => false)
       if (!stored && address !== undefined) client.forget(topic, index, address)
     }
     await sleep(paceMs)
@@ -33,18 +40,30 @@ export async function readCommitted (client: ClusterClient, topic: string): Prom
     const deadline = performance.now() + readMsMax
     let last: unknown
     for (let position = 0, end: number | undefined; end === undefined || position < end;) {
-      if (performance.now() > deadline) throw new Error(`${topic}/${index} cannot be read: at ${position} of ${end ?? 'an unknown end'}: ${String(last)}`)
+      if (performance.now() > deadline) {
+        throw new Error(
+          `${topic}/${index} cannot be read: at ${position} of ${end ?? 'an unknown end'}: ${String(last)}`
+        )
+      }
       const address = await client.leaderOf(topic, index)
       try {
         if (address === undefined) throw new Error('no leader')
         end ??= await settledEnd(client, address, topic, index)
-        const { topics } = await client.call(address, fetch, 12, { maxWaitMs: 100, minBytes: 1, maxBytes: 1 << 20, isolationLevel: 1, topics: [{ name: topic, partitions: [{ index, fetchOffset: position, partitionMaxBytes: 1 << 20 }] }] })
+        const { topics } = await client.call(address, fetch, 12, {
+          maxWaitMs: 100,
+          minBytes: 1,
+          maxBytes: 1 << 20,
+          isolationLevel: 1,
+          topics: [{ name: topic, partitions: [{ index, fetchOffset: position, partitionMaxBytes: 1 << 20 }] }]
+        })
         const { errorCode, records } = topics[0]!.partitions[0]!
         if (errorCode !== 0) throw new Error(errorName(errorCode))
         if (records === null) continue
         for (let at = 0; at < records.length; at += batchBytesOf(records, at)) {
           const batch = records.subarray(at, at + batchBytesOf(records, at))
-          if (!isControl(batch, 0)) values.push(...recordsIn(batch).filter(({ offset }) => offset >= position).map(({ value }) => value))
+          if (!isControl(batch, 0)) {
+            values.push(...recordsIn(batch).filter(({ offset }) => offset >= position).map(({ value }) => value))
+          }
           position = Math.max(position, nextOffsetOf(batch, 0))
         }
       } catch (error) {
@@ -60,7 +79,10 @@ export async function readCommitted (client: ClusterClient, topic: string): Prom
 /** @throws while a transaction is open */
 async function settledEnd (client: ClusterClient, address: string, topic: string, index: number): Promise<number> {
   const [all, committed] = await Promise.all([0, 1].map(async isolationLevel => {
-    const { topics } = await client.call(address, listOffsets, 7, { isolationLevel, topics: [{ name: topic, partitions: [{ index, timestamp: -1 }] }] })
+    const { topics } = await client.call(address, listOffsets, 7, {
+      isolationLevel,
+      topics: [{ name: topic, partitions: [{ index, timestamp: -1 }] }]
+    })
     const { errorCode, offset } = topics[0]!.partitions[0]!
     if (errorCode !== 0) throw new Error(errorName(errorCode))
     return offset

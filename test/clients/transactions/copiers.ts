@@ -40,7 +40,9 @@ export class Copiers {
       adopt(program)
       this.#running[place] = program
       let said = ''
-      program.stderr.setEncoding('utf8').on('data', (text: string) => { said = (said + text).slice(-1500) })
+      program.stderr.setEncoding('utf8').on('data', (text: string) => {
+        said = (said + text).slice(-1500)
+      })
       const [, signal] = await once(program, 'close')
       if (signal !== 'SIGKILL') this.endings.set(said, (this.endings.get(said) ?? 0) + 1)
       if (!this.#stopping) await pause(restartMs)

@@ -18,7 +18,7 @@ interface Stage {
   readonly broker: string
   /** Of transactions. */
   readonly id: string
-  open (timeoutMs?: number): Promise<TransactionalProducer>
+  open(timeoutMs?: number): Promise<TransactionalProducer>
 }
 
 const scenes: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
@@ -121,7 +121,10 @@ async function transact (producer: TransactionalProducer, { topic }: Target, val
 
 /** @param client  some take seconds to start */
 async function reads (target: Target, values: readonly string[], client: Client = kafkaJs): Promise<void> {
-  assert.deepEqual(await client.consume(target, values.length, 'read_committed'), values.map(value => sample(null, value)))
+  assert.deepEqual(
+    await client.consume(target, values.length, 'read_committed'),
+    values.map(value => sample(null, value))
+  )
 }
 
 /** By Kafka's names. */

@@ -13,8 +13,22 @@ import { SparseLog } from '../sparse-log.ts'
 
 /** Of which producer (0: none), and the message or the end of its transaction. Those of 7 and 8 run into each other; 9 wrote nothing. */
 const log: ReadonlyArray<readonly [producerId: number, what: string | boolean]> = [
-  [0, 'first'], [7, 'aborted'], [8, 'committed'], [7, 'aborted, too'], [0, 'between'], [7, false], [8, 'committed with it'], [8, true],
-  [9, false], [9, true], [8, 'aborted later'], [7, 'committed at last'], [8, false], [7, true], [0, 'last'], [7, 'open']
+  [0, 'first'],
+  [7, 'aborted'],
+  [8, 'committed'],
+  [7, 'aborted, too'],
+  [0, 'between'],
+  [7, false],
+  [8, 'committed with it'],
+  [8, true],
+  [9, false],
+  [9, true],
+  [8, 'aborted later'],
+  [7, 'committed at last'],
+  [8, false],
+  [7, true],
+  [0, 'last'],
+  [7, 'open']
 ]
 const all = log.filter(([, what]) => typeof what === 'string').map(([, what]) => sample(null, what as string))
 const committed = all.filter(({ value }) => !/^(aborted|open)/.test(value!))
@@ -32,7 +46,10 @@ export async function reading (results: Results, clients: readonly Client[], dir
     for (const client of clients) {
       for (const [isolation, samples] of [['read_committed', committed], ['read_uncommitted', all]] as const) {
         if (isolation === 'read_committed' && client.readsAll === true) continue
-        await results.run(`${client.name}: transactions, ${isolation}`, async () => assert.deepEqual(await client.consume(written, samples.length, isolation), samples))
+        await results.run(
+          `${client.name}: transactions, ${isolation}`,
+          async () => assert.deepEqual(await client.consume(written, samples.length, isolation), samples)
+        )
       }
     }
   } finally {
@@ -45,9 +62,18 @@ async function write (directory: string): Promise<void> {
   const stored = await SparseLog.replace(directory)
   for (const [producerId, what] of log) {
     const baseSequence = sequences.get(producerId) ?? 0
-    if (typeof what === 'boolean') await stored.append(markerBatch({ producerId, epoch: 0, number: 1, isCommit: what, coordinatorTerm: 1 }, Date.now()))
-    else {
-      await stored.append(buildBatch({ records: [{ value: what }], timestamp: Date.now(), ...producerId === 0 ? {} : { attributes: 0x10, producerId, producerEpoch: 0, baseSequence } }))
+    if (typeof what === 'boolean') {
+      await stored.append(
+        markerBatch({ producerId, epoch: 0, number: 1, isCommit: what, coordinatorTerm: 1 }, Date.now())
+      )
+    } else {
+      await stored.append(
+        buildBatch({
+          records: [{ value: what }],
+          timestamp: Date.now(),
+          ...producerId === 0 ? {} : { attributes: 0x10, producerId, producerEpoch: 0, baseSequence }
+        })
+      )
       sequences.set(producerId, baseSequence + 1)
     }
   }

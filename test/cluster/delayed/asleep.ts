@@ -39,7 +39,11 @@ export async function killSleeping (stage: Stage): Promise<string> {
     await until(() => storedMessages(dataDir, topicPrefix!) >= count, 'the next leader delivers all messages')
     await using later = topic.another()
     const reads = await later.check(history)
-    lateMs.push(...reads.map(({ number, timestampMs }) => timestampMs - Math.max(killedAtMs, history.messages[number]!.dueMs)))
+    lateMs.push(
+      ...reads.map(({ number, timestampMs }) => timestampMs - Math.max(killedAtMs, history.messages[number]!.dueMs))
+    )
   }
-  return `${lateMs.length} messages, delivered at most ${Math.max(...lateMs)} ms after they were due, or after the kill if that was later`
+  return `${lateMs.length} messages, delivered at most ${
+    Math.max(...lateMs)
+  } ms after they were due, or after the kill if that was later`
 }

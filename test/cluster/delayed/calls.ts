@@ -20,11 +20,15 @@ export class Calls {
       }
       this.failed++
       this.#errors.set(error.code, (this.#errors.get(error.code) ?? 0) + 1)
-    }).finally(() => { this.#underWay-- })
+    }).finally(() => {
+      this.#underWay--
+    })
   }
 
   /** How many failed, and with which codes. */
-  get failures (): string { return this.failed === 0 ? 'none' : [...this.#errors].map(([code, count]) => `${count} ${code}`).join(', ') }
+  get failures (): string {
+    return this.failed === 0 ? 'none' : [...this.#errors].map(([code, count]) => `${count} ${code}`).join(', ')
+  }
 
   /** Resolves when all are answered. @throws as {@link begin} */
   async end (): Promise<void> {

@@ -23,12 +23,36 @@ export interface DelayedResult {
 }
 
 export const delayedCases: Readonly<Record<string, DelayedCase>> = {
-  'delayed-kills': { about: 'kill -9 of leaders while delayed messages become due', needs: 'three brokers', show: killLeaders },
-  'delayed-cancels': { about: 'delayed messages are cancelled when they become due, and now and then a leader is killed', needs: 'three brokers', show: raceCancels },
-  'delayed-full-disk': { about: 'the disks of one broker and then of all are full while delayed messages become due', needs: 'small disk', show: fillDisks },
-  'delayed-asleep': { about: 'kill -9 of the leader of a topic that sleeps, before messages in it are due', needs: 'three brokers', show: killSleeping },
-  'jobs-kills': { about: 'kill -9 of any broker while workers take jobs', needs: 'three brokers', show: killAmongWorkers },
-  'ordered-kills': { about: 'kill -9 of leaders while ordered messages are sent', needs: 'three brokers', show: killLeadersOfGroups }
+  'delayed-kills': {
+    about: 'kill -9 of leaders while delayed messages become due',
+    needs: 'three brokers',
+    show: killLeaders
+  },
+  'delayed-cancels': {
+    about: 'delayed messages are cancelled when they become due, and now and then a leader is killed',
+    needs: 'three brokers',
+    show: raceCancels
+  },
+  'delayed-full-disk': {
+    about: 'the disks of one broker and then of all are full while delayed messages become due',
+    needs: 'small disk',
+    show: fillDisks
+  },
+  'delayed-asleep': {
+    about: 'kill -9 of the leader of a topic that sleeps, before messages in it are due',
+    needs: 'three brokers',
+    show: killSleeping
+  },
+  'jobs-kills': {
+    about: 'kill -9 of any broker while workers take jobs',
+    needs: 'three brokers',
+    show: killAmongWorkers
+  },
+  'ordered-kills': {
+    about: 'kill -9 of leaders while ordered messages are sent',
+    needs: 'three brokers',
+    show: killLeadersOfGroups
+  }
 }
 
 export async function runDelayed ({ needs, show }: DelayedCase, options: RoundOptions): Promise<DelayedResult> {

@@ -32,5 +32,7 @@ export async function fillDisks (stage: Stage): Promise<string> {
   for (const disk of disks) disk.empty()
   await topic.nothingWaits()
   await topic.check(history, reader)
-  return `${history.stored} messages delivered once: ${before} of them before all disks were full, ${without - before} while they were`
+  return `${history.stored} messages delivered once: ${before} of them before all disks were full, ${
+    without - before
+  } while they were`
 }

@@ -35,12 +35,20 @@ export class DelayedHistory {
 
   /** A message is about to be sent. */
   send (dueMs: number): Message {
-    const message: Message = { number: this.messages.length, dueMs, id: undefined, ending: undefined, offset: undefined }
+    const message: Message = {
+      number: this.messages.length,
+      dueMs,
+      id: undefined,
+      ending: undefined,
+      offset: undefined
+    }
     this.messages.push(message)
     return message
   }
 
-  get stored (): number { return this.messages.filter(({ id }) => id !== undefined).length }
+  get stored (): number {
+    return this.messages.filter(({ id }) => id !== undefined).length
+  }
 
   /** The cluster has said how a message ended. */
   told (message: Message, state: string, offset: number | null): void {
@@ -49,7 +57,11 @@ export class DelayedHistory {
       message.ending = state
       message.offset = offset ?? undefined
     } else if (ending !== state || message.offset !== (offset ?? undefined)) {
-      this.#contradictions.push(`message ${number} is ${state} (${offset}), and was ${ending ?? 'never said to have ended'} (${message.offset}) before`)
+      this.#contradictions.push(
+        `message ${number} is ${state} (${offset}), and was ${
+          ending ?? 'never said to have ended'
+        } (${message.offset}) before`
+      )
     }
   }
 
@@ -76,14 +88,27 @@ export class DelayedHistory {
         continue
       }
       if (earlier !== undefined) add('doubled', `${what} and ${earlier.partition}/${earlier.offset}`)
-      if (timestampMs < message.dueMs || atMs < message.dueMs) add('early', `${what} by ${message.dueMs - Math.min(timestampMs, atMs)} ms`)
+      if (timestampMs < message.dueMs || atMs < message.dueMs) {
+        add('early', `${what} by ${message.dueMs - Math.min(timestampMs, atMs)} ms`)
+      }
       if (message.ending === 'cancelled') add('read though cancelled', what)
-      else if (message.offset !== undefined && message.offset !== offset) add('delivered elsewhere than the cluster said', `${what}, not ${message.offset}`)
+      else if (message.offset !== undefined && message.offset !== offset) {
+        add('delivered elsewhere than the cluster said', `${what}, not ${message.offset}`)
+      }
     }
     for (const { number, id, ending, dueMs } of this.messages) {
-      if (id !== undefined && ending !== 'cancelled' && !places.has(number)) add('lost', `${number} (${id}, due ${new Date(dueMs).toISOString()}${ending === undefined ? '' : `, said to be ${ending}`})`)
+      if (id !== undefined && ending !== 'cancelled' && !places.has(number)) {
+        add(
+          'lost',
+          `${number} (${id}, due ${new Date(dueMs).toISOString()}${
+            ending === undefined ? '' : `, said to be ${ending}`
+          })`
+        )
+      }
     }
     if (this.#contradictions.length > 0) found.set('contradictory answers', this.#contradictions)
-    return [...found].map(([kind, examples]) => `${kind}: ${examples.length}, such as ${examples.slice(0, examplesMax).join('; ')}`)
+    return [...found].map(([kind, examples]) =>
+      `${kind}: ${examples.length}, such as ${examples.slice(0, examplesMax).join('; ')}`
+    )
   }
 }

@@ -37,7 +37,11 @@ export class Killer implements AsyncDisposable {
       await pause(stage.below(restartMsMax))
       const startedAt = performance.now()
       await stage.cluster.start(index)
-      stage.options.say(`${stage.cluster.nodes[index]!.name} was killed, and ready again ${Math.round(performance.now() - startedAt)} ms after its start`)
+      stage.options.say(
+        `${stage.cluster.nodes[index]!.name} was killed, and ready again ${
+          Math.round(performance.now() - startedAt)
+        } ms after its start`
+      )
     }
   }
 }

@@ -23,7 +23,10 @@ export class Reader implements AsyncDisposable {
   /** Reads all that is in a topic now. */
   static async readAll (addresses: readonly string[], topic: string): Promise<readonly Read[]> {
     await using reader = new Reader(addresses, topic)
-    const { offsets } = await reader.#cluster.topicWithOffsets(topic, ({ partitions }) => partitions.map(({ index }) => index))
+    const { offsets } = await reader.#cluster.topicWithOffsets(
+      topic,
+      ({ partitions }) => partitions.map(({ index }) => index)
+    )
     await reader.#read([...offsets].map(([partition, { start, end }]) => ({ partition, offset: start, end })))
     return reader.reads
   }
@@ -31,8 +34,12 @@ export class Reader implements AsyncDisposable {
   /** Reads a topic from its start on, until it is closed. */
   static follow (addresses: readonly string[], topic: string, partitions: number): Reader {
     const reader = new Reader(addresses, topic)
-    reader.#following = reader.#read(Array.from({ length: partitions }, (_, partition) => ({ partition, offset: 0, end: Infinity })))
-    reader.#following.catch((error: Error) => { reader.#failure = error })
+    reader.#following = reader.#read(
+      Array.from({ length: partitions }, (_, partition) => ({ partition, offset: 0, end: Infinity }))
+    )
+    reader.#following.catch((error: Error) => {
+      reader.#failure = error
+    })
     return reader
   }
 
@@ -52,7 +59,13 @@ export class Reader implements AsyncDisposable {
     for await (const batches of readBatches(this.#cluster, this.#topic, positions, this.#stop.signal)) {
       const atMs = Date.now()
       for (const { offset, timestamp: timestampMs, value } of messagesIn(batches)) {
-        this.reads.push({ number: Number.parseInt(Buffer.from(value!).toString('latin1')), partition: batches.partition, offset, timestampMs, atMs })
+        this.reads.push({
+          number: Number.parseInt(Buffer.from(value!).toString('latin1')),
+          partition: batches.partition,
+          offset,
+          timestampMs,
+          atMs
+        })
       }
     }
   }

@@ -19,11 +19,16 @@ const everyMs = 50
 const filling = '.'.repeat(80)
 
 /** Resolves when all are stored. @returns the calls that failed, in words. @throws what a call fails with that cannot be repeated */
-export async function send ({ topic, history, count, perSecond, due, stored = () => {} }: SendOptions): Promise<string> {
+export async function send (
+  { topic, history, count, perSecond, due, stored = () => {} }: SendOptions
+): Promise<string> {
   const calls = new Calls()
   const one = async (): Promise<void> => {
     const message = history.send(due())
-    message.id = (await topic.delayed.produceDelayedAt({ topic: topic.name, value: `${message.number} ${filling}` }, message.dueMs)).id
+    message.id = (await topic.delayed.produceDelayedAt(
+      { topic: topic.name, value: `${message.number} ${filling}` },
+      message.dueMs
+    )).id
     stored(message)
   }
   const began = performance.now()

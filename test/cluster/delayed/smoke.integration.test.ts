@@ -15,7 +15,11 @@ for (const [name, { needs, show }] of Object.entries(delayedCases)) {
     const options = { network, seed: 2, root: undefined, messages: 500, say: (line: string) => t.comment(line) }
     try {
       await using stage = await Stage.open({ ...options, smallDisks: needs === 'small disk' })
-      t.pass(await show(stage).catch((error: unknown) => { throw stage.cluster.withLogs(error) }))
+      t.pass(
+        await show(stage).catch((error: unknown) => {
+          throw stage.cluster.withLogs(error)
+        })
+      )
     } catch (error) {
       if (!(error instanceof Skipped)) throw error
       t.pass(name, { skip: error.message })

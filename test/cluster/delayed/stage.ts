@@ -30,7 +30,13 @@ export class Stage implements AsyncDisposable {
   /** Brokers killed, disks filled. */
   faults = 0
 
-  private constructor (cluster: Cluster, folder: string, disks: readonly SmallDisk[], jobsPorts: readonly number[], options: StageOptions) {
+  private constructor (
+    cluster: Cluster,
+    folder: string,
+    disks: readonly SmallDisk[],
+    jobsPorts: readonly number[],
+    options: StageOptions
+  ) {
     this.cluster = cluster
     this.#folder = folder
     this.disks = disks
@@ -57,7 +63,13 @@ export class Stage implements AsyncDisposable {
       }
       const flags = ['--threads', String(1 + seed % 2), '--log-flush', 'os', '--log-segment-bytes', '16MiB']
       const jobsPorts = await Promise.all(network.places.map(freePort))
-      const cluster = await Cluster.start({ network, folder, root, flags, each: i => ({ dataDir: join(dataDir(i), 'data'), env: { RINGMQ_JOBS_PORT: String(jobsPorts[i]) } }) })
+      const cluster = await Cluster.start({
+        network,
+        folder,
+        root,
+        flags,
+        each: i => ({ dataDir: join(dataDir(i), 'data'), env: { RINGMQ_JOBS_PORT: String(jobsPorts[i]) } })
+      })
       return new Stage(cluster, folder, disks, jobsPorts, options)
     } catch (error) {
       await clean()
@@ -65,8 +77,12 @@ export class Stage implements AsyncDisposable {
     }
   }
 
-  below (end: number): number { return Math.floor(this.chance.next() * end) }
-  between (least: number, most: number): number { return least + this.below(most - least + 1) }
+  below (end: number): number {
+    return Math.floor(this.chance.next() * end)
+  }
+  between (least: number, most: number): number {
+    return least + this.below(most - least + 1)
+  }
 
   async createTopic (name: string, partitions = usualPartitions): Promise<Topic> {
     const { addresses, nodes } = this.cluster

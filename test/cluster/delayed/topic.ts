@@ -52,10 +52,17 @@ export class Topic implements AsyncDisposable {
     const reads = await Reader.readAll(this.#addresses, this.name)
     const problems = history.problems(reads)
     if (follower !== undefined && problems.length === 0) {
-      await until(() => follower.isAt(reads.length), `the reader that went on all the time has ${reads.length} messages, too`)
-      problems.push(...history.problems(follower.reads).map(problem => `the reader that went on all the time: ${problem}`))
+      await until(
+        () => follower.isAt(reads.length),
+        `the reader that went on all the time has ${reads.length} messages, too`
+      )
+      problems.push(
+        ...history.problems(follower.reads).map(problem => `the reader that went on all the time: ${problem}`)
+      )
     }
-    if (problems.length > 0) throw new Error(`of ${history.messages.length} messages, ${reads.length} read:\n${problems.join('\n')}`)
+    if (problems.length > 0) {
+      throw new Error(`of ${history.messages.length} messages, ${reads.length} read:\n${problems.join('\n')}`)
+    }
     return reads
   }
 
@@ -65,10 +72,12 @@ export class Topic implements AsyncDisposable {
 
   async #ask (history: DelayedHistory, messages: readonly Message[]): Promise<void> {
     for (let at = 0; at < messages.length; at += askedMax) {
-      await Promise.all(messages.slice(at, at + askedMax).map(async message => {
-        const { state, deliveredOffset } = await this.delayed.query(message.id!)
-        history.told(message, state, deliveredOffset)
-      }))
+      await Promise.all(
+        messages.slice(at, at + askedMax).map(async message => {
+          const { state, deliveredOffset } = await this.delayed.query(message.id!)
+          history.told(message, state, deliveredOffset)
+        })
+      )
     }
   }
 }

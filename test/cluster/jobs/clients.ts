@@ -31,7 +31,9 @@ export class JobClients {
   }
 
   /** What they met that clients have to bear, in words. */
-  get errors (): string { return [...this.#errors].map(([error, count]) => `${count} ${error}`).join(', ') || 'none' }
+  get errors (): string {
+    return [...this.#errors].map(([error, count]) => `${count} ${error}`).join(', ') || 'none'
+  }
 
   stop (): void {
     this.#isStopped = true
@@ -45,7 +47,9 @@ export class JobClients {
       if (history.stored >= count) return false
       const number = history.put()
       const body = `${number} ${filling}`
-      const [word, id] = await ask(`put ${this.#stage.below(3)} ${this.#stage.below(10) === 0 ? 1 : 0} ${ttrSeconds} ${body.length}\r\n${body}`)
+      const [word, id] = await ask(
+        `put ${this.#stage.below(3)} ${this.#stage.below(10) === 0 ? 1 : 0} ${ttrSeconds} ${body.length}\r\n${body}`
+      )
       if (word === 'INSERTED') history.told(number, Number(id))
       else this.#refused('put', word!)
       return true
@@ -63,7 +67,7 @@ export class JobClients {
       const number = Number(mark)
       history.reserved(number, Number(id), hold)
       await pause(this.#stage.below(workMsMax))
-      for (let isFirst = true; ; isFirst = false) {
+      for (let isFirst = true;; isFirst = false) {
         history.ending(number)
         const [outcome] = await ask(`delete ${id}`)
         if (outcome === 'DELETED' || outcome === 'NOT_FOUND') {
@@ -99,7 +103,10 @@ export class JobClients {
         continue
       }
       this.#open.add(connection)
-      const ask: Ask = async command => (await connection.ask(Buffer.from(`${command}\r\n`)).catch((error: Error) => { throw new Ended(error.message) })).toString('latin1').split(/\s+/)
+      const ask: Ask = async command =>
+        (await connection.ask(Buffer.from(`${command}\r\n`)).catch((error: Error) => {
+          throw new Ended(error.message)
+        })).toString('latin1').split(/\s+/)
       try {
         while (goesOn) goesOn = await work(ask, () => this.#open.has(connection) && nodes[index]!.process === process)
       } catch (error) {

@@ -52,7 +52,9 @@ t.test('each thing that must not be', async t => {
     [/^deleted twice: 1, such as 0/, history => history.ended(0, true, hold(), false)],
     [/^taken from its worker: 1, such as 1/, history => history.ended(1, false, hold(), true)],
     [/^another id than its put was told: 1, such as 2, ids 13 and 15/, history => history.reserved(2, 15, hold(0))],
-    [/^stored twice by one put: 1, such as 3, ids 14 and 15/, history => { for (const id of [14, 15]) history.reserved(3, id, hold(0)) }],
+    [/^stored twice by one put: 1, such as 3, ids 14 and 15/, history => {
+      for (const id of [14, 15]) history.reserved(3, id, hold(0))
+    }],
     [/^never put: 1, such as 4/, history => history.reserved(4, 16, hold())]
   ]
   for (const [expected, damage] of wrong) {

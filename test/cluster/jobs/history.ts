@@ -35,7 +35,9 @@ export class JobHistory {
   stored = 0
 
   /** A job is about to be put. @returns its number */
-  put (): number { return this.#jobs.push({ id: 0, seenId: 0, hold: undefined, end: 'none' }) - 1 }
+  put (): number {
+    return this.#jobs.push({ id: 0, seenId: 0, hold: undefined, end: 'none' }) - 1
+  }
 
   /** It is stored, with this id. */
   told (number: number, id: number): void {
@@ -48,11 +50,18 @@ export class JobHistory {
   reserved (number: number, id: number, hold: Hold): void {
     const job = this.#jobs[number]
     if (job === undefined) return this.wrong('never put', `${number}, id ${id}`)
-    if (job.seenId !== 0 && job.seenId !== id) this.wrong('stored twice by one put', `${number}, ids ${job.seenId} and ${id}`)
+    if (job.seenId !== 0 && job.seenId !== id) {
+      this.wrong('stored twice by one put', `${number}, ids ${job.seenId} and ${id}`)
+    }
     job.seenId = id
     this.#knows(number)
     const leftMs = (job.hold?.untilMs ?? 0) - performance.now()
-    if (leftMs > 0 && job.hold!.isAlive()) this.wrong('held by two workers', `${number}, id ${id}, ${Math.round(leftMs)} ms before the time of the first one was over`)
+    if (leftMs > 0 && job.hold!.isAlive()) {
+      this.wrong(
+        'held by two workers',
+        `${number}, id ${id}, ${Math.round(leftMs)} ms before the time of the first one was over`
+      )
+    }
     if (job.end === 'told') this.wrong('given out after its end', `${number}, id ${id}`)
     job.hold = hold
   }
@@ -69,19 +78,27 @@ export class JobHistory {
     if (isDeleted) {
       if (job.end === 'told') this.wrong('deleted twice', `${number}, id ${job.seenId}`)
       job.end = 'told'
-    } else if (isFirst && performance.now() < hold.untilMs) this.wrong('taken from its worker', `${number}, id ${job.seenId}`)
+    } else if (isFirst && performance.now() < hold.untilMs) {
+      this.wrong('taken from its worker', `${number}, id ${job.seenId}`)
+    }
     if (job.hold === hold) job.hold = undefined
   }
 
   /** All jobs are gone from the queue. @returns a line for each kind of problem, with the first examples */
   problems (): string[] {
-    for (const [number, { id, end }] of this.#jobs.entries()) if (id !== 0 && end === 'none') this.wrong('lost', `${number}, id ${id}`)
-    return [...this.#problems].map(([kind, examples]) => `${kind}: ${examples.length}, such as ${examples.slice(0, examplesMax).join('; ')}`)
+    for (const [number, { id, end }] of this.#jobs.entries()) {
+      if (id !== 0 && end === 'none') this.wrong('lost', `${number}, id ${id}`)
+    }
+    return [...this.#problems].map(([kind, examples]) =>
+      `${kind}: ${examples.length}, such as ${examples.slice(0, examplesMax).join('; ')}`
+    )
   }
 
   #knows (number: number): void {
     const { id, seenId } = this.#jobs[number]!
-    if (id !== 0 && seenId !== 0 && id !== seenId) this.wrong('another id than its put was told', `${number}, ids ${id} and ${seenId}`)
+    if (id !== 0 && seenId !== 0 && id !== seenId) {
+      this.wrong('another id than its put was told', `${number}, ids ${id} and ${seenId}`)
+    }
   }
 
   /** Something happened that must not. */

@@ -16,11 +16,17 @@ export async function killAmongWorkers (stage: Stage): Promise<string> {
   const history = new JobHistory()
   const clients = new JobClients(stage, history)
   const workers = Math.max(workersMin, Math.ceil(count / jobsPerWorker))
-  await using killer = new Killer(stage, async () => stage.below(stage.cluster.nodes.length), Math.min(1, count / usualJobs))
+  await using killer = new Killer(
+    stage,
+    async () => stage.below(stage.cluster.nodes.length),
+    Math.min(1, count / usualJobs)
+  )
   const began = performance.now()
   const working = Promise.all(Array.from({ length: workers }, async () => await clients.work()))
   try {
-    await Promise.all(Array.from({ length: Math.ceil(workers / workersPerProducer) }, async () => await clients.produce(count)))
+    await Promise.all(
+      Array.from({ length: Math.ceil(workers / workersPerProducer) }, async () => await clients.produce(count))
+    )
     await drained(clients, ['ready', 'delayed'])
     // The jobs of a dead broker's workers need a whole TTR under one leader, and brokers die more often than that.
     await killer.end()
@@ -39,6 +45,9 @@ export async function killAmongWorkers (stage: Stage): Promise<string> {
 async function drained (clients: JobClients, states: readonly JobState[]): Promise<void> {
   for (let left = Infinity; left > 0;) {
     const before = left
-    await until(async () => (left = await clients.count(states)) < before, `fewer than ${before} jobs are ${states.join(' or ')}`)
+    await until(
+      async () => (left = await clients.count(states)) < before,
+      `fewer than ${before} jobs are ${states.join(' or ')}`
+    )
   }
 }

@@ -29,15 +29,27 @@ export async function killLeadersOfGroups (stage: Stage): Promise<string> {
       ])
     }
   }
-  await using killer = new Killer(stage, async () => await stage.someLeader(topic), Math.min(killsPace, each * groups.length / perSecond / 10))
+  await using killer = new Killer(
+    stage,
+    async () => await stage.someLeader(topic),
+    Math.min(killsPace, each * groups.length / perSecond / 10)
+  )
   await Promise.all(groups.map(write))
   await killer.end()
   const records = Map.groupBy(await recordsIn(stage.cluster.addresses[0]!, topic.name), ({ key }) => key)
   const problems = groups.flatMap(group => {
     const stored = records.get(group) ?? []
-    const wrong = stored.findIndex(({ value, partition }, i) => value !== String(i) || partition !== stored[0]!.partition)
+    const wrong = stored.findIndex(({ value, partition }, i) =>
+      value !== String(i) || partition !== stored[0]!.partition
+    )
     if (wrong === -1 && stored.length === each) return []
-    return [`${group}: ${stored.length} of ${each} messages; from ${wrong} on ${stored.slice(Math.max(0, wrong)).slice(0, 10).map(({ value, partition, offset }) => `${value} at ${partition}/${offset}`).join(', ')}`]
+    return [
+      `${group}: ${stored.length} of ${each} messages; from ${wrong} on ${
+        stored.slice(Math.max(0, wrong)).slice(0, 10).map(({ value, partition, offset }) =>
+          `${value} at ${partition}/${offset}`
+        ).join(', ')
+      }`
+    ]
   })
   if (problems.length > 0) throw new Error(`the order is wrong:\n${problems.join('\n')}`)
   return `${each * groups.length} messages of ${groups.length} groups stored once, each group in order`

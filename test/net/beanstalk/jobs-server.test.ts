@@ -18,7 +18,9 @@ async function start (t: Test, options: Parameters<typeof startServer>[0] = {}):
 async function answersTo (port: number, pieces: Iterable<Uint8Array | string>): Promise<string> {
   const socket = net.connect({ port, host: '127.0.0.1', allowHalfOpen: true, noDelay: true })
   let text = ''
-  socket.on('data', bytes => { text += String(bytes) })
+  socket.on('data', bytes => {
+    text += String(bytes)
+  })
   for (const piece of pieces) await new Promise(resolve => socket.write(piece, resolve))
   socket.end()
   await once(socket, 'end')
@@ -29,13 +31,24 @@ t.test('a stream of commands means the same however it is cut', async t => {
   const commands: string[] = ['watch fax']
   for (let i = 1; i <= 60; i++) {
     commands.push(
-      `use ${i % 2 === 0 ? 'fax' : 'default'}`, `put 0 0 60 ${i}\r\n${'\r\n'.repeat(i).slice(0, i)}`, 'x'.repeat(i * 9), 'reserve-with-timeout 0', `release ${i} 5 0`, 'peek-ready', `delete ${i}`,
-      `put 0 0 1 70000\r\n${'y'.repeat(70000)}`, 'put 0 0 1 2\r\nabcd', `delete ${i}`
+      `use ${i % 2 === 0 ? 'fax' : 'default'}`,
+      `put 0 0 60 ${i}\r\n${'\r\n'.repeat(i).slice(0, i)}`,
+      'x'.repeat(i * 9),
+      'reserve-with-timeout 0',
+      `release ${i} 5 0`,
+      'peek-ready',
+      `delete ${i}`,
+      `put 0 0 1 70000\r\n${'y'.repeat(70000)}`,
+      'put 0 0 1 2\r\nabcd',
+      `delete ${i}`
     )
   }
   const stream = Buffer.from(commands.join('\r\n') + '\r\n')
   const whole = await answersTo((await start(t)).port, [stream])
-  t.ok(whole.includes('RESERVED') && whole.includes('JOB_TOO_BIG') && whole.includes('EXPECTED_CRLF') && whole.includes('RELEASED'))
+  t.ok(
+    whole.includes('RESERVED') && whole.includes('JOB_TOO_BIG') && whole.includes('EXPECTED_CRLF') &&
+      whole.includes('RELEASED')
+  )
   for (const isFar of [false, true]) {
     const chance = seededChance(isFar ? 3 : 4)
     const pieces: Uint8Array[] = []
@@ -55,7 +68,10 @@ t.test('a client that leaves does not wait any more, and a job that comes for it
   const waiting = net.connect(port, '127.0.0.1')
   waiting.write('reserve\r\n')
   await until(() => leader.waiting === 1)
-  leader.ask({ kind: 'put-jobs', jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }] }, () => waiting.destroy())
+  leader.ask({
+    kind: 'put-jobs',
+    jobs: [{ tube: 'default', priority: 0, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('x') }]
+  }, () => waiting.destroy())
   await until(() => leader.reserved === 0)
   t.match(await play(port, 'b reserve-with-timeout 0', time), /RESERVED 1 1/)
 })
@@ -87,7 +103,9 @@ t.test('a server that stops takes no jobs, and its clients can finish theirs', a
   await play(port, 'a put 0 0 60 1~x\na put 0 0 60 1~y', time)
   const socket = net.connect(port, '127.0.0.1')
   let text = ''
-  socket.on('data', bytes => { text += String(bytes) })
+  socket.on('data', bytes => {
+    text += String(bytes)
+  })
   socket.write('reserve\r\nreserve\r\n')
   await until(() => text.includes('y\r\n'))
   server.quiesce()
@@ -103,7 +121,9 @@ t.test('a server that stops takes no jobs, and its clients can finish theirs', a
 t.test('memory for bodies is shared: who finds none waits', async t => {
   const { port, server } = await start(t, { isFar: true, memoryBytes: 256 * 1024 })
   const put = (bytes: number): string => `put 0 0 60 ${bytes}\r\n${'x'.repeat(bytes)}\r\n`
-  const answers = await Promise.all(Array.from({ length: 20 }, async (_, i) => await answersTo(port, [put(2500 * i), put(10), put(3000)])))
+  const answers = await Promise.all(
+    Array.from({ length: 20 }, async (_, i) => await answersTo(port, [put(2500 * i), put(10), put(3000)]))
+  )
   for (const answer of answers) t.match(answer, /^(INSERTED \d+\r\n){3}$/)
   t.equal(server.pool.lentBytes, 0)
 })
@@ -116,7 +136,13 @@ t.test('a client that sends and does not read is not read either', async t => {
   const peeks = Buffer.from('peek 1\r\n'.repeat(10_000))
   let sent = 0
   // Buffers of the system on both sides take some megabytes; 600 MB of answers would follow from each piece.
-  while (sent < 200 && await Promise.race([new Promise<boolean>(resolve => socket.write(peeks, () => resolve(true))), new Promise<boolean>(resolve => setTimeout(() => resolve(false), 500))])) sent++
+  while (
+    sent < 200 &&
+    await Promise.race([
+      new Promise<boolean>(resolve => socket.write(peeks, () => resolve(true))),
+      new Promise<boolean>(resolve => setTimeout(() => resolve(false), 500))
+    ])
+  ) sent++
   t.ok(sent < 200, `${sent} pieces`)
   t.ok(process.memoryUsage().arrayBuffers < 300e6)
   t.match(await play(port, 'b peek 2', time), /NOT_FOUND/, 'others are served')
@@ -144,8 +170,14 @@ t.test('the body of a job must go on', async t => {
 
 t.test('a client watches a thousand tubes at most', async t => {
   const { port } = await start(t)
-  const answers = await answersTo(port, [Array.from({ length: 1005 }, (_, i) => `watch fax${i}\r\n`).join('') + 'watch fax7\r\nignore fax7\r\nwatch gas\r\nwatch hay\r\n'])
-  t.match(answers, /WATCHING 1000\r\n(OUT_OF_MEMORY\r\n){6}WATCHING 1000\r\nWATCHING 999\r\nWATCHING 1000\r\nOUT_OF_MEMORY\r\n$/)
+  const answers = await answersTo(port, [
+    Array.from({ length: 1005 }, (_, i) => `watch fax${i}\r\n`).join('') +
+    'watch fax7\r\nignore fax7\r\nwatch gas\r\nwatch hay\r\n'
+  ])
+  t.match(
+    answers,
+    /WATCHING 1000\r\n(OUT_OF_MEMORY\r\n){6}WATCHING 1000\r\nWATCHING 999\r\nWATCHING 1000\r\nOUT_OF_MEMORY\r\n$/
+  )
 })
 
 t.test('more connections than allowed are closed', async t => {

@@ -20,7 +20,9 @@ import type { Time } from './play.ts'
 
 /** Turns of the event loop within which everything happens that is under way: all of it is in this process. */
 const quietTurns = 10
-const quiet = async (): Promise<void> => { for (let i = 0; i < quietTurns; i++) await sleep(1) }
+const quiet = async (): Promise<void> => {
+  for (let i = 0; i < quietTurns; i++) await sleep(1)
+}
 
 /** The time of a server, which passes when a script says so, or when nothing else happens. */
 class VirtualTime implements Time {
@@ -70,16 +72,21 @@ function sent<M extends object> (message: M): M {
 }
 
 /** @param isFar  the leader is on another broker: it looks at a question in a later turn */
-export async function startServer (options: Partial<JobsServerOptions> & { isFar?: boolean } = {}): Promise<TestServer> {
+export async function startServer (
+  options: Partial<JobsServerOptions> & { isFar?: boolean } = {}
+): Promise<TestServer> {
   const time = new VirtualTime()
   const { leader } = time
   let token = 0
   let willFlush = false
   const port: JobsPort = {
-    get now () { return time.now },
+    get now () {
+      return time.now
+    },
     self: 7 as ActorId,
     ask: (asker, part, question) => {
-      const ask = (carried: <M extends object>(message: M) => M): void => leader.ask(carried(question), reply => asker.answered(part, { ...carried(reply), correlation: 1 } as Reply))
+      const ask = (carried: <M extends object>(message: M) => M): void =>
+        leader.ask(carried(question), reply => asker.answered(part, { ...carried(reply), correlation: 1 } as Reply))
       if (options.isFar === true) setImmediate(ask, sent)
       else ask(message => message)
     },
@@ -98,17 +105,26 @@ export async function startServer (options: Partial<JobsServerOptions> & { isFar
     }
   }
   const row = new MetricRow(createMetrics(1), 0)
-  const server = new JobsServer({
-    connectionsMax: 100,
-    jobBytesMax: 65535,
-    memoryBytes: 16 << 20,
-    uptimeSeconds: () => time.now / 1000,
-    process: { id: '0123456789abcdef', host: { name: 'here', os: 'an os', platform: 'a platform' } },
-    wallMs: () => time.now,
-    total: (metric, index) => row.at(metric, index),
-    ...options
-  }, { port, metrics: row, logger: openLog({ level: 'silent', file: undefined }).logger })
-  const listener = await Listener.listen({ host: '127.0.0.1', port: 0, reusePort: false, accept: (handle, remote) => server.accept(handle, remote), onError: () => {} })
+  const server = new JobsServer(
+    {
+      connectionsMax: 100,
+      jobBytesMax: 65535,
+      memoryBytes: 16 << 20,
+      uptimeSeconds: () => time.now / 1000,
+      process: { id: '0123456789abcdef', host: { name: 'here', os: 'an os', platform: 'a platform' } },
+      wallMs: () => time.now,
+      total: (metric, index) => row.at(metric, index),
+      ...options
+    },
+    { port, metrics: row, logger: openLog({ level: 'silent', file: undefined }).logger }
+  )
+  const listener = await Listener.listen({
+    host: '127.0.0.1',
+    port: 0,
+    reusePort: false,
+    accept: (handle, remote) => server.accept(handle, remote),
+    onError: () => {}
+  })
   return {
     time,
     port: listener.port,
@@ -129,7 +145,10 @@ export async function startBeanstalkd (...flags: string[]): Promise<AsyncDisposa
   const child = spawn('beanstalkd', ['-l', '127.0.0.1', '-p', String(port), ...flags], { stdio: 'ignore' })
   await until(async () => {
     const socket = net.connect(port, '127.0.0.1')
-    const isOpen = await Promise.race([once(socket, 'connect').then(() => true), once(socket, 'error').then(() => false)]).catch(() => false)
+    const isOpen = await Promise.race([
+      once(socket, 'connect').then(() => true),
+      once(socket, 'error').then(() => false)
+    ]).catch(() => false)
     socket.destroy()
     return isOpen
   }, 'beanstalkd listens')

@@ -1,5 +1,14 @@
 /** A leader of the jobs as src/actors/jobs/messages.ts says, in memory: plain and slow, for tests of what stands in front of it. */
-import type { ClaimedJob, ClaimJobs, JobMessage, JobRequest, JobState, NewJob, SeenJob, TubeCounts } from '../../../src/actors/jobs/messages.ts'
+import type {
+  ClaimedJob,
+  ClaimJobs,
+  JobMessage,
+  JobRequest,
+  JobState,
+  NewJob,
+  SeenJob,
+  TubeCounts
+} from '../../../src/actors/jobs/messages.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { Question, Reply } from '../../../src/runtime/actor.ts'
 
@@ -24,10 +33,22 @@ interface Job extends NewJob {
   kicks: number
 }
 
-interface Tube { put: number, deleted: number, timeouts: number, pauses: number, pauseMs: number, pausedUntilMs: number }
-interface Claim { readonly question: Question<ClaimJobs>, readonly endsMs: number, readonly answer: (reply: Answer) => void }
+interface Tube {
+  put: number
+  deleted: number
+  timeouts: number
+  pauses: number
+  pauseMs: number
+  pausedUntilMs: number
+}
+interface Claim {
+  readonly question: Question<ClaimJobs>
+  readonly endsMs: number
+  readonly answer: (reply: Answer) => void
+}
 
-const firstOf = (jobs: Job[], by: (job: Job) => number): Job | undefined => jobs.sort((a, b) => by(a) - by(b) || a.id - b.id)[0]
+const firstOf = (jobs: Job[], by: (job: Job) => number): Job | undefined =>
+  jobs.sort((a, b) => by(a) - by(b) || a.id - b.id)[0]
 
 export class MemoryLeader {
   readonly #now: () => number
@@ -46,8 +67,12 @@ export class MemoryLeader {
     this.#now = now
   }
 
-  get reserved (): number { return this.#inState('reserved').length }
-  get waiting (): number { return this.#claims.length }
+  get reserved (): number {
+    return this.#inState('reserved').length
+  }
+  get waiting (): number {
+    return this.#claims.length
+  }
 
   ask (question: Asked, answer: (reply: Answer) => void): void {
     if (this.errorCode !== ErrorCode.NONE) answer({ kind: 'refused', errorCode: this.errorCode })
@@ -60,8 +85,14 @@ export class MemoryLeader {
 
   tell (message: Exclude<JobMessage, JobRequest>): void {
     switch (message.kind) {
-      case 'end-claim': this.#endClaims([message.token]); break
-      case 'use-tubes': this.#edges.set(message.from, new Map(message.tubes.map(([name, using, watching]) => [name, [using, watching]])))
+      case 'end-claim':
+        this.#endClaims([message.token])
+        break
+      case 'use-tubes':
+        this.#edges.set(
+          message.from,
+          new Map(message.tubes.map(([name, using, watching]) => [name, [using, watching]]))
+        )
     }
     this.settle()
   }
@@ -81,7 +112,14 @@ export class MemoryLeader {
         answer(claimed(job === undefined || job.state === 'reserved' ? [] : [this.#reserve(job, question.token)]))
         break
       }
-      case 'finish-job': answer({ kind: 'job-done', errorCode: 0, isDone: this.#finish(question.id, question.token, question.to, question.delayMs, question.priority), isRepeated: false }); break
+      case 'finish-job':
+        answer({
+          kind: 'job-done',
+          errorCode: 0,
+          isDone: this.#finish(question.id, question.token, question.to, question.delayMs, question.priority),
+          isRepeated: false
+        })
+        break
       case 'extend-job': {
         const job = this.#jobs.get(question.id)
         const isDone = job?.state === 'reserved' && job.token === question.token
@@ -96,7 +134,9 @@ export class MemoryLeader {
         break
       case 'kick-jobs': {
         const state = this.#inState('buried', question.tube).length > 0 ? 'buried' : 'delayed'
-        const jobs = this.#inState(state, question.tube).sort((a, b) => state === 'buried' ? a.buried - b.buried : a.endsMs - b.endsMs).slice(0, question.limit)
+        const jobs = this.#inState(state, question.tube).sort((a, b) =>
+          state === 'buried' ? a.buried - b.buried : a.endsMs - b.endsMs
+        ).slice(0, question.limit)
         for (const job of jobs) this.#kick(job)
         answer({ kind: 'jobs-kicked', errorCode: 0, count: jobs.length })
         break
@@ -119,7 +159,15 @@ export class MemoryLeader {
         answer({ kind: 'job-done', errorCode: 0, isDone: exists, isRepeated: false })
         break
       }
-      case 'list-tubes': answer({ kind: 'tubes-listed', errorCode: 0, omitted: 0, tubes: this.#names().filter(name => question.tube === '' || name === question.tube).map(name => this.#counts(name)) })
+      case 'list-tubes':
+        answer({
+          kind: 'tubes-listed',
+          errorCode: 0,
+          omitted: 0,
+          tubes: this.#names().filter(name => question.tube === '' || name === question.tube).map(name =>
+            this.#counts(name)
+          )
+        })
     }
   }
 
@@ -132,7 +180,19 @@ export class MemoryLeader {
     const id = ++this.#lastId
     const now = this.#now()
     this.#jobs.set(id, {
-      ...job, id, body: job.body.slice(), createdMs: now, state: job.delayMs > 0 ? 'delayed' : 'ready', endsMs: now + job.delayMs, token: 0, buried: 0, attempts: 0, timeouts: 0, releases: 0, buries: 0, kicks: 0
+      ...job,
+      id,
+      body: job.body.slice(),
+      createdMs: now,
+      state: job.delayMs > 0 ? 'delayed' : 'ready',
+      endsMs: now + job.delayMs,
+      token: 0,
+      buried: 0,
+      attempts: 0,
+      timeouts: 0,
+      releases: 0,
+      buries: 0,
+      kicks: 0
     })
     this.#tube(job.tube).put++
     return id
@@ -148,7 +208,9 @@ export class MemoryLeader {
 
   #finish (id: number, token: number, to: 'deleted' | 'ready' | 'buried', delayMs: number, priority: number): boolean {
     const job = this.#jobs.get(id)
-    if (job === undefined || (token > 0 ? job.state !== 'reserved' || job.token !== token : job.state === 'reserved')) return false
+    if (job === undefined || (token > 0 ? job.state !== 'reserved' || job.token !== token : job.state === 'reserved')) {
+      return false
+    }
     if (token === 0 && to === 'ready') {
       if (job.state === 'ready') return false
       this.#kick(job)
@@ -196,7 +258,15 @@ export class MemoryLeader {
       this.#makeReady(job)
     }
     for (const tube of this.#tubes.values()) if (tube.pausedUntilMs <= now) tube.pauseMs = 0
-    for (let job; (job = firstOf(this.#inState('ready').filter(({ tube }) => this.#tube(tube).pauseMs === 0 && this.#claimOf(tube) !== undefined), ({ priority }) => priority)) !== undefined;) {
+    for (
+      let job;
+      (job = firstOf(
+        this.#inState('ready').filter(({ tube }) =>
+          this.#tube(tube).pauseMs === 0 && this.#claimOf(tube) !== undefined
+        ),
+        ({ priority }) => priority
+      )) !== undefined;
+    ) {
       const claim = this.#claimOf(job.tube)!
       this.#claims.splice(this.#claims.indexOf(claim), 1)
       claim.answer(claimed([this.#reserve(job, claim.question.token)]))
@@ -205,7 +275,10 @@ export class MemoryLeader {
     this.#claims = this.#claims.filter(({ endsMs }) => endsMs > now)
     for (const { answer } of over) answer(claimed([]))
     this.nextMs = Math.min(
-      ...Array.from(this.#jobs.values(), ({ state, endsMs }) => state === 'delayed' || state === 'reserved' ? endsMs : Infinity),
+      ...Array.from(
+        this.#jobs.values(),
+        ({ state, endsMs }) => state === 'delayed' || state === 'reserved' ? endsMs : Infinity
+      ),
       ...Array.from(this.#tubes.values(), ({ pauseMs, pausedUntilMs }) => pauseMs > 0 ? pausedUntilMs : Infinity),
       ...this.#claims.map(({ endsMs }) => endsMs)
     )
@@ -221,7 +294,9 @@ export class MemoryLeader {
 
   #tube (name: string): Tube {
     let tube = this.#tubes.get(name)
-    if (tube === undefined) this.#tubes.set(name, tube = { put: 0, deleted: 0, timeouts: 0, pauses: 0, pauseMs: 0, pausedUntilMs: 0 })
+    if (tube === undefined) {
+      this.#tubes.set(name, tube = { put: 0, deleted: 0, timeouts: 0, pauses: 0, pauseMs: 0, pausedUntilMs: 0 })
+    }
     return tube
   }
 
@@ -241,7 +316,8 @@ export class MemoryLeader {
   #counts (name: string): TubeCounts {
     const tube = this.#tube(name)
     const count = (state: JobState): number => this.#inState(state, name).length
-    const sum = (index: 0 | 1): number => [...this.#edges.values()].reduce((total, edge) => total + (edge.get(name)?.[index] ?? 0), 0)
+    const sum = (index: 0 | 1): number =>
+      [...this.#edges.values()].reduce((total, edge) => total + (edge.get(name)?.[index] ?? 0), 0)
     return {
       name,
       urgent: this.#inState('ready', name).filter(({ priority }) => priority < 1024).length,

@@ -19,12 +19,16 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 /** How time goes by for the server. */
 export interface Time {
-  sleep (ms: number): Promise<void>
+  sleep(ms: number): Promise<void>
   /** Lets what is under way happen; if an answer is awaited then all the same, time passes until something else does. */
-  goOn? (isAwaited: () => boolean): Promise<void>
+  goOn?(isAwaited: () => boolean): Promise<void>
 }
 
-const realTime: Time = { sleep: async ms => { await sleep(ms) } }
+const realTime: Time = {
+  sleep: async ms => {
+    await sleep(ms)
+  }
+}
 
 /** An answer with a body names its size last. */
 const withBody = /^(?:RESERVED|FOUND|OK) (?:.* )?(\d+)$/
@@ -73,15 +77,20 @@ class Client {
       }
       if (this.#hasEnded) return `${this.#bytes.toString('latin1')}(end)`
       const before = this.#pieces
-      const woken = new Promise<void>(resolve => { this.#wake = resolve })
-      while (this.#pieces === before) await Promise.race([woken, this.#time.goOn?.(() => this.#pieces === before) ?? woken])
+      const woken = new Promise<void>(resolve => {
+        this.#wake = resolve
+      })
+      while (this.#pieces === before) {
+        await Promise.race([woken, this.#time.goOn?.(() => this.#pieces === before) ?? woken])
+      }
     }
   }
 
   async end (): Promise<string[]> {
     this.#socket.end()
     const answers: string[] = []
-    do answers.push(await this.next()); while (!answers.at(-1)!.endsWith('(end)'))
+    do answers.push(await this.next())
+    while (!answers.at(-1)!.endsWith('(end)'))
     return answers
   }
 
@@ -104,7 +113,10 @@ export async function play (port: number, script: string, time = realTime): Prom
     const [, name, sign, digits, rest] = /^(\w)([+*<!.]?)(\d*) ?(.*)$/.exec(step)!
     let client = clients.get(name!)
     if (client === undefined) clients.set(name!, client = new Client(port, time))
-    const text = rest!.replaceAll('~', '\r\n').replaceAll(/\\x(..)/g, (_, code: string) => String.fromCharCode(parseInt(code, 16))).replaceAll(/(\S+)\{(\d+)\}/g, (_, part: string, count: string) => part.repeat(Number(count)))
+    const text = rest!.replaceAll('~', '\r\n').replaceAll(
+      /\\x(..)/g,
+      (_, code: string) => String.fromCharCode(parseInt(code, 16))
+    ).replaceAll(/(\S+)\{(\d+)\}/g, (_, part: string, count: string) => part.repeat(Number(count)))
     const answers: string[] = []
     if (rest === 'leave') {
       await client.leave()
@@ -119,9 +131,15 @@ export async function play (port: number, script: string, time = realTime): Prom
       const count = sign === '' ? 1 : sign === '*' ? Number(digits) : 0
       for (let i = 0; i < count; i++) answers.push(await client.next())
     }
-    for (const answer of answers) transcript += `  ${JSON.stringify(answer.length > 2000 ? `${answer.slice(0, 50)}… ${answer.length} bytes` : answer)}\n`
+    for (const answer of answers) {
+      transcript += `  ${
+        JSON.stringify(answer.length > 2000 ? `${answer.slice(0, 50)}… ${answer.length} bytes` : answer)
+      }\n`
+    }
   }
   // Whoever has been told more than was awaited is found out here.
-  for (const [name, client] of clients) transcript += `${name} ends\n` + (await client.end()).map(answer => `  ${JSON.stringify(answer)}\n`).join('')
+  for (const [name, client] of clients) {
+    transcript += `${name} ends\n` + (await client.end()).map(answer => `  ${JSON.stringify(answer)}\n`).join('')
+  }
   return transcript
 }

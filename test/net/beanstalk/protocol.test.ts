@@ -9,19 +9,25 @@ import { scripts } from './scripts.ts'
 import { comparable, readTranscript, writeTranscript } from './transcripts.ts'
 
 if (process.argv.includes('--rewrite')) {
-  await Promise.all(Object.entries(scripts).map(async ([name, script]) => {
-    await using server = await startBeanstalkd()
-    writeTranscript(name, await play(server.port, script))
-  }))
+  await Promise.all(
+    Object.entries(scripts).map(async ([name, script]) => {
+      await using server = await startBeanstalkd()
+      writeTranscript(name, await play(server.port, script))
+    })
+  )
 }
 
 for (const isFar of [false, true]) {
-  t.test(`answers are those of beanstalkd${isFar ? ', with the leader on another broker' : ''}`, { jobs: 20 }, async t => {
-    for (const [name, script] of Object.entries(scripts)) {
-      t.test(name, async t => {
-        await using server = await startServer({ isFar })
-        t.equal(comparable(await play(server.port, script, server.time)), readTranscript(name))
-      })
+  t.test(
+    `answers are those of beanstalkd${isFar ? ', with the leader on another broker' : ''}`,
+    { jobs: 20 },
+    async t => {
+      for (const [name, script] of Object.entries(scripts)) {
+        t.test(name, async t => {
+          await using server = await startServer({ isFar })
+          t.equal(comparable(await play(server.port, script, server.time)), readTranscript(name))
+        })
+      }
     }
-  })
+  )
 }

@@ -31,5 +31,9 @@ t.test('a broker is healthy when it can serve what it holds', async t => {
   t.equal(isHealthy({ stalledPartitions: 1, isAlone: false }), false)
   t.equal(isHealthy({ leaderlessPartitions: 1 }), false, 'a partition is still being opened')
   t.equal(isHealthy({ metadata: metadata(-1) }), false, 'its metadata takes no writes')
-  t.equal(isHealthy({ metadata: metadata(-1), leaderlessPartitions: 1, isAlone: false }), true, 'in a cluster that may be the fault of others')
+  t.equal(
+    isHealthy({ metadata: metadata(-1), leaderlessPartitions: 1, isAlone: false }),
+    true,
+    'in a cluster that may be the fault of others'
+  )
 })

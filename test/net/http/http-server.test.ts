@@ -43,7 +43,14 @@ class Server implements ConnectionOwner {
       reusePort: false,
       onError: () => {},
       accept: (handle, remote) => server.connections.push(new Connection({
-        id: 1, handle, remote, owner: server, limits: { requestBytesMax: 1 << 20, unsentBytesMax: 1 << 20 }, shared, pool, joiner
+        id: 1,
+        handle,
+        remote,
+        owner: server,
+        limits: { requestBytesMax: 1 << 20, unsentBytesMax: 1 << 20 },
+        shared,
+        pool,
+        joiner
       }))
     })
     const server = new Server(new HttpServer({ ...pages, ...own }, limits), listener)
@@ -64,8 +71,12 @@ class Server implements ConnectionOwner {
     first.fill(0) // as the next read would
   }
 
-  handleDirty (connection: Connection): void { setImmediate(() => connection.flush()) }
-  handleClosed (connection: Connection): void { this.closed.push(connection.closeReason) }
+  handleDirty (connection: Connection): void {
+    setImmediate(() => connection.flush())
+  }
+  handleClosed (connection: Connection): void {
+    this.closed.push(connection.closeReason)
+  }
 
   async ended (count: number): Promise<void> {
     while (this.closed.length < count) await new Promise(resolve => setImmediate(resolve))
@@ -106,12 +117,14 @@ const bodyOf = (answer: string): string => answer.slice(answer.indexOf('\r\n\r\n
 
 t.test('each page is given once, whole, and ends its connection', async t => {
   const server = await Server.open(t)
-  for (const [path, status, body] of [
-    ['/health', 200, '{"status":"ok"}\n'],
-    ['/metrics', 200, 'metric 1\n'],
-    ['/metrics?name=x', 200, 'metric 1\n'],
-    ['/cluster/status', 200, '{"topics":[]}\n']
-  ] as const) {
+  for (
+    const [path, status, body] of [
+      ['/health', 200, '{"status":"ok"}\n'],
+      ['/metrics', 200, 'metric 1\n'],
+      ['/metrics?name=x', 200, 'metric 1\n'],
+      ['/cluster/status', 200, '{"topics":[]}\n']
+    ] as const
+  ) {
     const answer = await server.ask(t, request(`GET ${path}`, 'connection: keep-alive\r\n'))
     t.same([statusOf(answer), bodyOf(answer)], [status, body], path)
     t.match(answer, /\r\nconnection: close\r\n/)
@@ -126,14 +139,27 @@ t.test('each page is given once, whole, and ends its connection', async t => {
 t.test('what is not served, and pages that cannot be made', async t => {
   const server = await Server.open(t, {
     health: () => ({ healthy: false, text: { status: 'degraded' } }),
-    metrics: async () => { throw new Error('no numbers') },
-    clusterStatus: () => { throw new Error('no topics') }
+    metrics: async () => {
+      throw new Error('no numbers')
+    },
+    clusterStatus: () => {
+      throw new Error('no topics')
+    }
   })
-  for (const [line, status] of [
-    ['GET /', 404], ['GET /health/', 404], ['HEAD /nothing', 404],
-    ['POST /health', 405], ['PUT /nothing', 405], ['DELETE /metrics', 405], ['OPTIONS *', 405],
-    ['GET /health', 503], ['GET /metrics', 500], ['HEAD /cluster/status', 500]
-  ] as const) {
+  for (
+    const [line, status] of [
+      ['GET /', 404],
+      ['GET /health/', 404],
+      ['HEAD /nothing', 404],
+      ['POST /health', 405],
+      ['PUT /nothing', 405],
+      ['DELETE /metrics', 405],
+      ['OPTIONS *', 405],
+      ['GET /health', 503],
+      ['GET /metrics', 500],
+      ['HEAD /cluster/status', 500]
+    ] as const
+  ) {
     const answer = await server.ask(t, request(line))
     t.equal(statusOf(answer), status, line)
     if (status === 405) t.match(answer, /\r\nallow: GET, HEAD\r\n/)
@@ -154,13 +180,15 @@ t.test('a request that comes byte by byte', async t => {
 
 t.test('what is no HTTP, or too much of it, is said so and ends its connection', async t => {
   const server = await Server.open(t)
-  for (const [name, bytes, status] of [
-    ['a header without a colon', 'GET / HTTP/1.1\r\nbad header without colon\r\n\r\n', 400],
-    ['a version of its own', 'GET /health HTTP/9.9\r\n\r\n', 400],
-    ['no host', 'GET /health HTTP/1.1\r\n\r\n', 400],
-    ['large headers', request('GET /health', `x: ${'a'.repeat(10_000)}\r\n`), 431],
-    ['a large path', request(`GET /${'a'.repeat(10_000)}`), 431]
-  ] as const) {
+  for (
+    const [name, bytes, status] of [
+      ['a header without a colon', 'GET / HTTP/1.1\r\nbad header without colon\r\n\r\n', 400],
+      ['a version of its own', 'GET /health HTTP/9.9\r\n\r\n', 400],
+      ['no host', 'GET /health HTTP/1.1\r\n\r\n', 400],
+      ['large headers', request('GET /health', `x: ${'a'.repeat(10_000)}\r\n`), 431],
+      ['a large path', request(`GET /${'a'.repeat(10_000)}`), 431]
+    ] as const
+  ) {
     t.equal(statusOf(await server.ask(t, bytes)), status, name)
   }
 })
@@ -174,8 +202,15 @@ t.test('headers that do not end are refused once, however much comes behind', as
 
 t.test('a body that nobody wants does not keep its request from being answered', async t => {
   const server = await Server.open(t)
-  t.equal(statusOf(await server.ask(t, request('POST /metrics', 'content-length: 40000\r\n') + 'a'.repeat(40_000))), 405)
-  t.equal(statusOf(await server.ask(t, request('POST /metrics', 'content-length: 40000\r\n'))), 405, 'nor one that does not come')
+  t.equal(
+    statusOf(await server.ask(t, request('POST /metrics', 'content-length: 40000\r\n') + 'a'.repeat(40_000))),
+    405
+  )
+  t.equal(
+    statusOf(await server.ask(t, request('POST /metrics', 'content-length: 40000\r\n'))),
+    405,
+    'nor one that does not come'
+  )
 })
 
 t.test('one request a connection: those sent behind it get no answer, and no page is made for them', async t => {
@@ -187,7 +222,11 @@ t.test('one request a connection: those sent behind it get no answer, and no pag
       return { contentType: 'text/plain', text: 'metric 1\n' }
     }
   })
-  for (const behind of [request('GET /metrics').repeat(300), 'GET /metrics HTTP/1.0\r\nconnection: keep-alive\r\n\r\n'.repeat(10), 'no HTTP at all\r\n\r\n']) {
+  for (const behind of [
+    request('GET /metrics').repeat(300),
+    'GET /metrics HTTP/1.0\r\nconnection: keep-alive\r\n\r\n'.repeat(10),
+    'no HTTP at all\r\n\r\n'
+  ]) {
     made = 0
     const answer = await server.ask(t, request('GET /metrics') + behind)
     t.same([statusOf(answer), bodyOf(answer)], [200, 'metric 1\n'])
@@ -201,13 +240,17 @@ t.test('a stream that node gives up ends its connection', async t => {
 })
 
 t.test('a request has its time: to be sent, to be answered, to be read', async t => {
-  for (const [name, bytes, own] of [
-    ['half a line', 'GET /hea', {}],
-    ['half the headers', 'GET /health HTTP/1.1\r\nhost: x\r\n', {}],
-    ['more bytes than are kept', request('GET /health', `x:${' '.repeat(20_000)}\r\n`), {}],
-    ['a page that is never made', request('GET /metrics'), { metrics: async () => await new Promise<never>(() => {}) }],
-    ['an expectation that is not met, and no further request', request('GET /health', 'expect: wonders\r\n'), {}]
-  ] as const) {
+  for (
+    const [name, bytes, own] of [
+      ['half a line', 'GET /hea', {}],
+      ['half the headers', 'GET /health HTTP/1.1\r\nhost: x\r\n', {}],
+      ['more bytes than are kept', request('GET /health', `x:${' '.repeat(20_000)}\r\n`), {}],
+      ['a page that is never made', request('GET /metrics'), {
+        metrics: async () => await new Promise<never>(() => {})
+      }],
+      ['an expectation that is not met, and no further request', request('GET /health', 'expect: wonders\r\n'), {}]
+    ] as const
+  ) {
     const server = await Server.open(t, own, hasty)
     await server.ask(t, bytes)
     await server.ended(1)
@@ -247,7 +290,10 @@ t.test('a page that the kernel does not take at once arrives whole', async t => 
 })
 
 t.test('while clients do not take what they asked for, others get short answers only', async t => {
-  const server = await Server.open(t, { clusterStatus: () => ({ topics: hugePage }), metrics: async () => ({ contentType: 'text/plain', text: 'm'.repeat(2000) }) })
+  const server = await Server.open(t, {
+    clusterStatus: () => ({ topics: hugePage }),
+    metrics: async () => ({ contentType: 'text/plain', text: 'm'.repeat(2000) })
+  })
   const client = await server.connect(t)
   client.pause()
   client.write(request('GET /cluster/status'))
@@ -257,7 +303,10 @@ t.test('while clients do not take what they asked for, others get short answers 
   client.destroy()
   await server.ended(3)
   t.equal(statusOf(await server.ask(t, request('GET /metrics'))), 200, 'until it has left')
-  t.ok(bodyOf(await server.ask(t, request('GET /cluster/status'))).length > hugePage.length, 'a large answer alone is given')
+  t.ok(
+    bodyOf(await server.ask(t, request('GET /cluster/status'))).length > hugePage.length,
+    'a large answer alone is given'
+  )
   t.equal(statusOf(await server.ask(t, request('GET /metrics'))), 200, 'and has been taken')
 })
 

@@ -3,7 +3,15 @@ import { apiIndex, createMetrics, MetricRow, metrics } from '../../../src/base/m
 import type { GroupLags } from '../../../src/net/http/group-lines.ts'
 import { metricsPage } from '../../../src/net/http/metrics-page.ts'
 
-const facts = { version: '1.2.3', isController: true, partitions: { leaderless: 4, underReplicated: 5 }, topics: new Map([['orders', [1, 2, 3, 9, 0]]]), slots: new Map(), groups: undefined, tubes: undefined }
+const facts = {
+  version: '1.2.3',
+  isController: true,
+  partitions: { leaderless: 4, underReplicated: 5 },
+  topics: new Map([['orders', [1, 2, 3, 9, 0]]]),
+  slots: new Map(),
+  groups: undefined,
+  tubes: undefined
+}
 
 t.test('the page sums threads and shows them', async t => {
   const shared = createMetrics(3)
@@ -15,7 +23,11 @@ t.test('the page sums threads and shows them', async t => {
   second.set(metrics.connections, 5)
   first.observe(metrics.groupCommitBytes, 2000)
   second.observe(metrics.groupCommitBytes, 5000000)
-  const { text, contentType } = await metricsPage(shared, key => key === 0 ? 'produce' : key === 1 ? 'fetch' : undefined, facts)
+  const { text, contentType } = await metricsPage(
+    shared,
+    key => key === 0 ? 'produce' : key === 1 ? 'fetch' : undefined,
+    facts
+  )
   t.match(contentType, /^text\/plain/)
   const lines = new Set(text.split('\n'))
   for (const line of [
@@ -41,7 +53,11 @@ t.test('the page sums threads and shows them', async t => {
   ]) t.ok(lines.has(line), line)
   t.match(text, /^process_cpu_user_seconds_total \d/m)
   t.match(text, /^process_resident_memory_bytes \d/m)
-  t.equal([...lines].filter(line => line.startsWith('ringmq_requests_total{')).length, 3, 'keys that no API has are left out')
+  t.equal(
+    [...lines].filter(line => line.startsWith('ringmq_requests_total{')).length,
+    3,
+    'keys that no API has are left out'
+  )
 })
 
 t.test('every line is Prometheus text', async t => {
@@ -50,8 +66,14 @@ t.test('every line is Prometheus text', async t => {
 })
 
 t.test('consumer groups: names of users are escaped; a sum needs all partitions', async t => {
-  const lags = (...lags: Array<number | undefined>): object => [{ topic: 'orders', partitions: lags.map((lag, index) => ({ index, committed: 7, lag })) }]
-  const groups = { groups: [{ groupId: 'a "b"\\\n{c}', topics: lags(3, 4) }, { groupId: 'half', topics: lags(3, undefined) }], omitted: 2 } as GroupLags
+  const lags = (...lags: Array<number | undefined>): object => [{
+    topic: 'orders',
+    partitions: lags.map((lag, index) => ({ index, committed: 7, lag }))
+  }]
+  const groups = {
+    groups: [{ groupId: 'a "b"\\\n{c}', topics: lags(3, 4) }, { groupId: 'half', topics: lags(3, undefined) }],
+    omitted: 2
+  } as GroupLags
   const { text } = await metricsPage(createMetrics(1), () => undefined, { ...facts, groups })
   t.same(text.split('\n').filter(line => line.startsWith('ringmq_consumergroup')), [
     'ringmq_consumergroup_current_offset{consumergroup="a \\"b\\"\\\\\\n{c}",topic="orders",partition="0"} 7',
@@ -67,7 +89,23 @@ t.test('consumer groups: names of users are escaped; a sum needs all partitions'
 })
 
 t.test('tubes of the job queue', async t => {
-  const counts = { urgent: 0, ready: 2, delayed: 3, reserved: 4, buried: 5, oldestReadyMs: 6500, waiting: 7, using: 0, watching: 0, put: 8, deleted: 9, timeouts: 10, pauses: 0, pauseMs: 9000, pauseLeftMs: 11 }
+  const counts = {
+    urgent: 0,
+    ready: 2,
+    delayed: 3,
+    reserved: 4,
+    buried: 5,
+    oldestReadyMs: 6500,
+    waiting: 7,
+    using: 0,
+    watching: 0,
+    put: 8,
+    deleted: 9,
+    timeouts: 10,
+    pauses: 0,
+    pauseMs: 9000,
+    pauseLeftMs: 11
+  }
   const tubes = { tubes: [{ name: 'a"b', ...counts }, { name: 'c', ...counts, pauseLeftMs: 0 }], omitted: 2 }
   const { text } = await metricsPage(createMetrics(1), () => undefined, { ...facts, tubes })
   const lines = text.split('\n').filter(line => line.startsWith('ringmq_tube'))

@@ -14,7 +14,16 @@ import { listGroups } from '../../../src/protocol/apis/list-groups.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import type { RawClient } from '../../broker/raw-client.ts'
-import { type AnyMessage, brokerImage, clusterImage, networkId, NetworkKit, partitionId, partitionImage, type React } from './network-kit.ts'
+import {
+  type AnyMessage,
+  brokerImage,
+  clusterImage,
+  networkId,
+  NetworkKit,
+  partitionId,
+  partitionImage,
+  type React
+} from './network-kit.ts'
 
 t.setTimeout(600_000)
 
@@ -26,21 +35,31 @@ const groups: TopicImage = {
   name: groupsTopic.name,
   id: 'a'.repeat(32) as TopicImage['id'],
   config: internalConfig(groupsTopic),
-  partitions: Array.from({ length: 5 }, (_, index) => partitionImage(index < 3 ? { actor: partitionId + index } : { leader: index === 3 ? 2 : -1 }))
+  partitions: Array.from(
+    { length: 5 },
+    (_, index) => partitionImage(index < 3 ? { actor: partitionId + index } : { leader: index === 3 ? 2 : -1 })
+  )
 }
 
 /** A group of that partition. */
 function groupIn (partition: number, number = 0): string {
   let left = number
-  for (let i = 0; ; i++) if (groupPartition(`g${i}`, groups.partitions.length) === partition && left-- === 0) return `g${i}`
+  for (let i = 0;; i++) {
+    if (groupPartition(`g${i}`, groups.partitions.length) === partition && left-- === 0) return `g${i}`
+  }
 }
 
-async function open (t: Test, react: React, more: Partial<Parameters<typeof NetworkKit.open>[1]> = {}): Promise<{ kit: NetworkKit, client: RawClient }> {
+async function open (
+  t: Test,
+  react: React,
+  more: Partial<Parameters<typeof NetworkKit.open>[1]> = {}
+): Promise<{ kit: NetworkKit, client: RawClient }> {
   const kit = await NetworkKit.open(t, { cluster, topics: [groups], react, ...more })
   return { kit, client: await kit.connect(t) }
 }
 
-const answer = (out: Parameters<React>[1], { replyTo, correlation }: AnyMessage, reply: object): void => out.tell(replyTo, { correlation, ...reply } as unknown as Message)
+const answer = (out: Parameters<React>[1], { replyTo, correlation }: AnyMessage, reply: object): void =>
+  out.tell(replyTo, { correlation, ...reply } as unknown as Message)
 
 t.test('a group belongs to the partition that Kafka chooses', async t => {
   // Hashes as Java has them: 98629247, and the smallest integer there is.
@@ -55,9 +74,12 @@ t.test('a group belongs to the partition that Kafka chooses', async t => {
   t.same([...counts.keys()].sort((a, b) => a - b), Array.from({ length: 16 }, (_, index) => index))
 })
 
-t.test('clients are sent to the leader of the group\'s partition', async t => {
+t.test("clients are sent to the leader of the group's partition", async t => {
   const { client } = await open(t, () => {})
-  const { coordinators } = await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupIn(0), groupIn(3), groupIn(4)] })
+  const { coordinators } = await client.call(findCoordinator, 4, {
+    keyType: 0,
+    coordinatorKeys: [groupIn(0), groupIn(3), groupIn(4)]
+  })
   t.match(coordinators, [
     { key: groupIn(0), errorCode: NONE, nodeId: 1, host: 'host-1', port: 9001 },
     { key: groupIn(3), errorCode: NONE, nodeId: 2, host: 'host-2', port: 9002 },
@@ -76,12 +98,24 @@ t.test('the topic is made when a client first looks for a coordinator', async t 
     controller: (message: AnyMessage, out) => {
       const { kind, name } = message
       asked.push([kind, name])
-      if (refusal === null) out.tell(networkId, { kind: 'metadata-changed', topics: [groups], deleted: [], cluster: null } as unknown as Message)
-      answer(out, message, { kind: 'topics-created', results: [{ name, errorCode: refusal === null ? NONE : ErrorCode.NOT_CONTROLLER, errorMessage: refusal }] })
+      if (refusal === null) {
+        out.tell(
+          networkId,
+          { kind: 'metadata-changed', topics: [groups], deleted: [], cluster: null } as unknown as Message
+        )
+      }
+      answer(out, message, {
+        kind: 'topics-created',
+        results: [{ name, errorCode: refusal === null ? NONE : ErrorCode.NOT_CONTROLLER, errorMessage: refusal }]
+      })
     }
   })
-  const find = async (): Promise<unknown> => (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupIn(3)] })).coordinators[0]
-  t.equal((await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode, NOT_COORDINATOR)
+  const find = async (): Promise<unknown> =>
+    (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupIn(3)] })).coordinators[0]
+  t.equal(
+    (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode,
+    NOT_COORDINATOR
+  )
   t.match(await client.call(listGroups, 4, {}), { errorCode: NONE, groups: [] })
   t.match(await find(), { errorCode: COORDINATOR_NOT_AVAILABLE, errorMessage: 'the controller is busy' })
   refusal = null
@@ -89,33 +123,48 @@ t.test('the topic is made when a client first looks for a coordinator', async t 
   t.match(await find(), { errorCode: NONE, nodeId: 2 })
   t.strictSame(asked, [['create-internal-topic', groupsTopic.name], ['create-internal-topic', groupsTopic.name]])
   // A user's topic of that name, of an earlier time, is none of the cluster's own.
-  kit.system.tell(networkId, { kind: 'metadata-changed', topics: [{ ...groups, config: {} }], deleted: [], cluster: null } as unknown as Message)
+  kit.system.tell(
+    networkId,
+    { kind: 'metadata-changed', topics: [{ ...groups, config: {} }], deleted: [], cluster: null } as unknown as Message
+  )
   await find()
   t.equal(asked.length, 3)
 })
 
-t.test('a request goes to the actor of the group\'s partition, and from other brokers back to the client', async t => {
+t.test("a request goes to the actor of the group's partition, and from other brokers back to the client", async t => {
   const asked: ActorId[] = []
   const { client } = await open(t, (message, out) => {
     asked.push(out.self)
     answer(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
   })
-  const beat = async (groupId: string): Promise<number> => (await client.call(heartbeat, 4, { groupId, generationId: 1, memberId: 'm' })).errorCode
-  t.same([await beat(groupIn(2)), await beat(groupIn(0)), await beat(groupIn(3)), await beat(groupIn(4))], [NONE, NONE, NOT_COORDINATOR, NOT_COORDINATOR])
+  const beat = async (groupId: string): Promise<number> =>
+    (await client.call(heartbeat, 4, { groupId, generationId: 1, memberId: 'm' })).errorCode
+  t.same(
+    [await beat(groupIn(2)), await beat(groupIn(0)), await beat(groupIn(3)), await beat(groupIn(4))],
+    [NONE, NONE, NOT_COORDINATOR, NOT_COORDINATOR]
+  )
   t.same(asked, [partitionId + 2, partitionId])
 })
 
 t.test('while the topic is closed, the broker that has the groups in memory goes on', async t => {
-  const closed = { ...groups, config: closedConfig(groupsTopic), partitions: groups.partitions.map(() => partitionImage({ leader: -1 })) }
-  const change = (topics: readonly TopicImage[]): Message => ({ kind: 'metadata-changed', topics, deleted: [], cluster }) as unknown as Message
-  const beat = async (client: RawClient): Promise<number> => (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
-  const find = async (client: RawClient): Promise<unknown> => (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })).coordinators[0]!.nodeId
+  const closed = {
+    ...groups,
+    config: closedConfig(groupsTopic),
+    partitions: groups.partitions.map(() => partitionImage({ leader: -1 }))
+  }
+  const change = (topics: readonly TopicImage[]): Message =>
+    ({ kind: 'metadata-changed', topics, deleted: [], cluster }) as unknown as Message
+  const beat = async (client: RawClient): Promise<number> =>
+    (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
+  const find = async (client: RawClient): Promise<unknown> =>
+    (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })).coordinators[0]!.nodeId
   const react: React = (message, out) => answer(out, message, { kind: 'heartbeat-taken', errorCode: NONE })
   const before = { cluster: { ...cluster, featureLevel: 1 }, topics: [], groups: react }
   const { kit, client } = await open(t, () => {}, before)
   kit.system.tell(networkId, change([closed]))
   t.same([await find(client), await beat(client)], [1, NONE])
-  const see = (cluster: object): void => kit.system.tell(networkId, { kind: 'metadata-changed', topics: [], deleted: [], cluster } as unknown as Message)
+  const see = (cluster: object): void =>
+    kit.system.tell(networkId, { kind: 'metadata-changed', topics: [], deleted: [], cluster } as unknown as Message)
   see({ ...cluster, controller: -1 })
   t.equal(await beat(client), NOT_COORDINATOR, 'the others may be about to give it up')
   see({ ...cluster, brokers: [brokerImage(1, { fenced: true }), brokerImage(2)] })
@@ -126,32 +175,65 @@ t.test('while the topic is closed, the broker that has the groups in memory goes
   t.same([await find(client), await beat(client)], [-1, NOT_COORDINATOR], 'it is open')
 
   const other = await open(t, () => {}, before)
-  other.kit.system.tell(networkId, change([{ ...closed, partitions: closed.partitions.map(() => partitionImage({ replicas: [2] })) }]))
+  other.kit.system.tell(
+    networkId,
+    change([{ ...closed, partitions: closed.partitions.map(() => partitionImage({ replicas: [2] })) }])
+  )
   t.same([await find(other.client), await beat(other.client)], [2, NOT_COORDINATOR])
 
   const restarted = await open(t, () => {}, { topics: [closed], groups: react })
-  t.same([await find(restarted.client), await beat(restarted.client)], [1, NOT_COORDINATOR], 'it has nothing in memory any more')
+  t.same(
+    [await find(restarted.client), await beat(restarted.client)],
+    [1, NOT_COORDINATOR],
+    'it has nothing in memory any more'
+  )
 })
 
-t.test('what concerns several groups is asked of each one\'s coordinator, once, and answered in order', async t => {
+t.test("what concerns several groups is asked of each one's coordinator, once, and answered in order", async t => {
   const asked: unknown[] = []
   const { client } = await open(t, (message, out) => {
     const { kind } = message
     asked.push([out.self - partitionId, message.groupIds ?? message.groups.map(({ groupId }: AnyMessage) => groupId)])
     // The actor of partition 1 has just lost its lead.
-    if (out.self === partitionId + 1) answer(out, message, { kind: 'undeliverable', reason: kind === 'offset-fetch' ? 'mailbox-full' : 'restarting' })
-    else if (kind === 'offset-fetch') answer(out, message, { kind: 'offsets-fetched', groups: message.groups.map(({ groupId }: AnyMessage) => ({ groupId, errorCode: NONE, topics: [], others: [] })) })
-    else if (kind === 'delete-groups') answer(out, message, { kind: 'groups-deleted', groups: message.groupIds.map((groupId: string) => ({ groupId, errorCode: NONE })) })
-    else answer(out, message, { kind: 'groups-described', groups: message.groupIds.map((groupId: string) => ({ groupId, errorCode: NONE, state: 'Empty', protocolType: '', protocolName: '', members: [] })) })
+    if (out.self === partitionId + 1) {
+      answer(out, message, { kind: 'undeliverable', reason: kind === 'offset-fetch' ? 'mailbox-full' : 'restarting' })
+    } else if (kind === 'offset-fetch') {
+      answer(out, message, {
+        kind: 'offsets-fetched',
+        groups: message.groups.map(({ groupId }: AnyMessage) => ({ groupId, errorCode: NONE, topics: [], others: [] }))
+      })
+    } else if (kind === 'delete-groups') {
+      answer(out, message, {
+        kind: 'groups-deleted',
+        groups: message.groupIds.map((groupId: string) => ({ groupId, errorCode: NONE }))
+      })
+    } else {
+      answer(out, message, {
+        kind: 'groups-described',
+        groups: message.groupIds.map((groupId: string) => ({
+          groupId,
+          errorCode: NONE,
+          state: 'Empty',
+          protocolType: '',
+          protocolName: '',
+          members: []
+        }))
+      })
+    }
   })
   const ids = [groupIn(2), groupIn(3), groupIn(0), groupIn(1), groupIn(2, 1)]
   const codes = [NONE, NOT_COORDINATOR, NONE, NOT_COORDINATOR, NONE]
   const questions = [[2, [ids[0], ids[4]]], [0, [ids[2]]], [1, [ids[3]]]]
-  const rows = (groups: ReadonlyArray<{ groupId: string, errorCode: number }>): unknown => groups.map(({ groupId, errorCode }) => [groupId, errorCode])
+  const rows = (groups: ReadonlyArray<{ groupId: string, errorCode: number }>): unknown =>
+    groups.map(({ groupId, errorCode }) => [groupId, errorCode])
   const expected = ids.map((id, index) => [id, codes[index]])
   t.same(rows((await client.call(describeGroups, 5, { groups: [...ids, ids[0]!] })).groups), expected)
   t.same(rows((await client.call(deleteGroups, 2, { groupNames: ids })).results), expected)
-  t.same(rows((await client.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups), expected, 'no other error makes a consumer ask again')
+  t.same(
+    rows((await client.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups),
+    expected,
+    'no other error makes a consumer ask again'
+  )
   t.same(asked, [...questions, ...questions, ...questions])
   t.same((await client.call(describeGroups, 5, { groups: [] })).groups, [])
 })
@@ -161,7 +243,17 @@ t.test('all groups that are run here are listed', async t => {
   const { client } = await open(t, (message, out) => {
     const index = out.self - partitionId
     if (index === lost) answer(out, message, { kind: 'undeliverable', reason: 'restarting' })
-    else answer(out, message, { kind: 'groups-listed', groups: [`b${index}`, `a${index}`, 'moved'].map(groupId => ({ groupId, protocolType: 'consumer', state: 'Stable', type: 'classic' })) })
+    else {
+      answer(out, message, {
+        kind: 'groups-listed',
+        groups: [`b${index}`, `a${index}`, 'moved'].map(groupId => ({
+          groupId,
+          protocolType: 'consumer',
+          state: 'Stable',
+          type: 'classic'
+        }))
+      })
+    }
   })
   const list = async (): Promise<unknown> => {
     const { errorCode, groups } = await client.call(listGroups, 4, {})

@@ -5,7 +5,18 @@ import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
 import { internalConfig, transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
 import type { AskLeader, Place } from '../../../src/replica/link-messages.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
-import { type AnyMessage, brokerImage, clusterImage, linksId, networkId, NetworkKit, ownNode, partitionId, partitionImage, topicId } from './network-kit.ts'
+import {
+  type AnyMessage,
+  brokerImage,
+  clusterImage,
+  linksId,
+  networkId,
+  NetworkKit,
+  ownNode,
+  partitionId,
+  partitionImage,
+  topicId
+} from './network-kit.ts'
 
 const askerId = 20 as ActorId
 const place = { topicId: topicId as TopicId, partition: 0 }
@@ -14,14 +25,23 @@ const place = { topicId: topicId as TopicId, partition: 0 }
 async function ask (kit: NetworkKit, place: Place): Promise<AnyMessage> {
   return await new Promise(resolve => {
     kit.system.start(askerId, async () => ({
-      started: out => { out.ask<AskLeader>(networkId, { kind: 'ask-leader', place, question: { kind: 'find-outcome' }, waitMs: 5000 }, 6000) },
+      started: out => {
+        out.ask<AskLeader>(
+          networkId,
+          { kind: 'ask-leader', place, question: { kind: 'find-outcome' }, waitMs: 5000 },
+          6000
+        )
+      },
       receive: resolve as (message: Message) => void
     })).catch(() => {})
   })
 }
 
 const answers = (name: string) => (asked: AnyMessage, out: { tell: (to: ActorId, reply: Reply) => void }): void =>
-  out.tell(asked.replyTo, { kind: name, correlation: asked.correlation, asked: asked.kind, question: asked.question } as Reply)
+  out.tell(
+    asked.replyTo,
+    { kind: name, correlation: asked.correlation, asked: asked.kind, question: asked.question } as Reply
+  )
 
 t.test('the leader is an actor here', async t => {
   const kit = await NetworkKit.open(t, { react: answers('here') as never })
@@ -39,10 +59,18 @@ t.test('another broker leads: its replica is asked through the links', async t =
 
 t.test('a transactional id names the partition that its hash says', async t => {
   const index = groupPartition('orders', transactionsTopic.partitions)
-  const partitions = Array.from({ length: transactionsTopic.partitions }, (_, i) => partitionImage({ actor: i === index ? partitionId : askerId }))
+  const partitions = Array.from(
+    { length: transactionsTopic.partitions },
+    (_, i) => partitionImage({ actor: i === index ? partitionId : askerId })
+  )
   const kit = await NetworkKit.open(t, {
     react: answers('coordinator') as never,
-    topics: [{ name: transactionsTopic.name, id: 'f'.repeat(32) as TopicId, config: internalConfig(transactionsTopic), partitions }]
+    topics: [{
+      name: transactionsTopic.name,
+      id: 'f'.repeat(32) as TopicId,
+      config: internalConfig(transactionsTopic),
+      partitions
+    }]
   })
   t.match(await ask(kit, { transactionalId: 'orders' }), { kind: 'coordinator' })
 })
@@ -54,10 +82,16 @@ t.test('nobody leads, or nobody coordinates transactions yet', async t => {
   t.match(await ask(kit, { transactions: 3 }), { kind: 'undeliverable' })
 })
 
-for (const [name, errorCode, kind] of [['is gone for certain', 0, 'topic-unknown'], ['may be new, and nobody can say', 41, 'undeliverable']] as const) {
+for (
+  const [name, errorCode, kind] of [
+    ['is gone for certain', 0, 'topic-unknown'],
+    ['may be new, and nobody can say', 41, 'undeliverable']
+  ] as const
+) {
   t.test(`a topic that this thread does not know ${name}`, async t => {
     const kit = await NetworkKit.open(t, {
-      controller: ({ replyTo, correlation }, out) => out.tell(replyTo, { kind: 'metadata-read', correlation, errorCode, errorMessage: null } as Message)
+      controller: ({ replyTo, correlation }, out) =>
+        out.tell(replyTo, { kind: 'metadata-read', correlation, errorCode, errorMessage: null } as Message)
     })
     t.match(await ask(kit, { topicId: 'e'.repeat(32) as TopicId, partition: 0 }), { kind })
   })

@@ -3,7 +3,13 @@ import type { Test } from 'tap'
 import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { type BrokerImage, type ClusterImage, noActor, type PartitionImage, type TopicImage } from '../../../src/actors/controller/messages.ts'
+import {
+  type BrokerImage,
+  type ClusterImage,
+  noActor,
+  type PartitionImage,
+  type TopicImage
+} from '../../../src/actors/controller/messages.ts'
 import type { ActorId, NodeId, Term, ThreadIndex } from '../../../src/base/domain/ids.ts'
 import { createMetrics, MetricRow } from '../../../src/base/metrics/metrics.ts'
 import { silentLogger } from '../../../src/base/logging/logger.ts'
@@ -39,7 +45,16 @@ export type React = (message: AnyMessage, out: Outbox) => void
 /** A broker that lives, on `host-<id>`. */
 export function brokerImage (nodeId: number, fields: Partial<BrokerImage> = {}): BrokerImage {
   return {
-    nodeId: nodeId as NodeId, member: nodeId + 100 as never, name: `broker-${nodeId}`, host: `host-${nodeId}`, port: 9000 + nodeId, raftHost: `raft-${nodeId}`, raftPort: 8000 + nodeId, rack: null, fenced: false, ...fields
+    nodeId: nodeId as NodeId,
+    member: nodeId + 100 as never,
+    name: `broker-${nodeId}`,
+    host: `host-${nodeId}`,
+    port: 9000 + nodeId,
+    raftHost: `raft-${nodeId}`,
+    raftPort: 8000 + nodeId,
+    rack: null,
+    fenced: false,
+    ...fields
   }
 }
 
@@ -47,11 +62,24 @@ export function clusterImage (brokers: readonly BrokerImage[], fields: Partial<C
   return { brokers, controller: ownNode, self: ownNode, featureLevel: 1, ...fields }
 }
 
-type PartitionFields = { readonly [K in keyof PartitionImage]?: PartitionImage[K] extends readonly NodeId[] ? readonly number[] : number }
+type PartitionFields = {
+  readonly [K in keyof PartitionImage]?: PartitionImage[K] extends readonly NodeId[] ? readonly number[]
+    : number
+}
 
 /** Led by this broker in term 1, its only replica, unless the fields say otherwise. */
 export function partitionImage (fields: PartitionFields = {}): PartitionImage {
-  return { actor: noActor, term: 1 as Term, leader: ownNode, replicas: [ownNode], isr: [ownNode], adding: [], removing: [], offline: [], ...fields as Partial<PartitionImage> }
+  return {
+    actor: noActor,
+    term: 1 as Term,
+    leader: ownNode,
+    replicas: [ownNode],
+    isr: [ownNode],
+    adding: [],
+    removing: [],
+    offline: [],
+    ...fields as Partial<PartitionImage>
+  }
 }
 
 const noReader: FetchReader = {
@@ -65,7 +93,11 @@ export class NetworkKit {
   readonly placement = new Placement(createPlacement(64))
   readonly events: RuntimeEvent[] = []
   readonly metrics = new MetricRow(createMetrics(2), 1)
-  readonly system = new ActorSystem({ placement: this.placement, codecs: new Codecs(partitionCodecs), onEvent: event => this.events.push(event) })
+  readonly system = new ActorSystem({
+    placement: this.placement,
+    codecs: new Codecs(partitionCodecs),
+    onEvent: event => this.events.push(event)
+  })
   /** One per life of the actor. */
   readonly networks: Network[] = []
   #listener!: Listener
@@ -96,20 +128,36 @@ export class NetworkKit {
   }
 
   async #open (options: Parameters<typeof NetworkKit.open>[1]): Promise<void> {
-    const { react = () => {}, idle = () => true, partitions = 1, reader = {}, cluster = clusterImage([brokerImage(ownNode)]), groups } = options
-    const images = options.images ?? Array.from({ length: partitions }, (_, i) => partitionImage({ actor: partitionId + i % partitionActors }))
+    const {
+      react = () => {},
+      idle = () => true,
+      partitions = 1,
+      reader = {},
+      cluster = clusterImage([brokerImage(ownNode)]),
+      groups
+    } = options
+    const images = options.images ??
+      Array.from({ length: partitions }, (_, i) => partitionImage({ actor: partitionId + i % partitionActors }))
     const topics = [{ name: topic, id: topicId, config: {}, partitions: images }, ...options.topics ?? []]
     const controller: Actor = {
       receive: (message, out) => {
         const { kind, replyTo, correlation } = message as AnyMessage
-        if (kind === 'subscribe-metadata') out.tell(replyTo, { kind: 'metadata-image', correlation, topics, cluster } as Message)
-        else if (options.controller !== undefined) options.controller(message, out)
-        else if (kind === 'read-metadata') out.tell(replyTo, { kind: 'metadata-read', correlation, errorCode: ErrorCode.NOT_CONTROLLER, errorMessage: null } as Message)
+        if (kind === 'subscribe-metadata') {
+          out.tell(replyTo, { kind: 'metadata-image', correlation, topics, cluster } as Message)
+        } else if (options.controller !== undefined) options.controller(message, out)
+        else if (kind === 'read-metadata') {
+          out.tell(
+            replyTo,
+            { kind: 'metadata-read', correlation, errorCode: ErrorCode.NOT_CONTROLLER, errorMessage: null } as Message
+          )
+        }
       }
     }
     await this.system.start(controllerId, async () => controller)
     if (groups !== undefined) await this.system.start(groupsId, async () => ({ receive: groups }))
-    for (let i = 0; i < partitionActors; i++) await this.system.start(partitionId + i as ActorId, async () => ({ receive: react, idle }))
+    for (let i = 0; i < partitionActors; i++) {
+      await this.system.start(partitionId + i as ActorId, async () => ({ receive: react, idle }))
+    }
     await this.system.start(networkId, async ({ self, life }) => {
       const network = new Network({
         broker: { nodeId: ownNode, clusterId: 'c', host: '127.0.0.1', port: 1 },
@@ -138,13 +186,23 @@ export class NetworkKit {
       this.networks.push(network)
       return network
     })
-    this.#listener = await Listener.listen({ host: '127.0.0.1', port: 0, reusePort: false, onError: () => {}, accept: (handle, remote) => this.network.accept(handle, remote) })
+    this.#listener = await Listener.listen({
+      host: '127.0.0.1',
+      port: 0,
+      reusePort: false,
+      onError: () => {},
+      accept: (handle, remote) => this.network.accept(handle, remote)
+    })
   }
 
   /** Of the present life. */
-  get network (): Network { return this.networks.at(-1)! }
+  get network (): Network {
+    return this.networks.at(-1)!
+  }
 
-  get address (): string { return `127.0.0.1:${this.#listener.port}` }
+  get address (): string {
+    return `127.0.0.1:${this.#listener.port}`
+  }
 
   async connect (t: Test): Promise<RawClient> {
     const client = await RawClient.connect(this.address)
@@ -155,7 +213,14 @@ export class NetworkKit {
   /** Ends the present life of the network actor; resolves when the next one serves. */
   async crash (): Promise<void> {
     const lives = this.networks.length
-    this.system.tell(networkId, { kind: 'network-timer', waiter: { timeUp: () => { throw new Error('a defect') } } } as Message)
+    this.system.tell(networkId, {
+      kind: 'network-timer',
+      waiter: {
+        timeUp: () => {
+          throw new Error('a defect')
+        }
+      }
+    } as Message)
     await until(() => this.networks.length > lives && this.network.metadata.ready)
   }
 
@@ -167,9 +232,32 @@ export class NetworkKit {
 }
 
 export function appended (to: AnyMessage, out: Outbox, fields: { errorCode?: number, baseOffset?: number } = {}): void {
-  out.tell(to.replyTo, { kind: 'appended', correlation: to.correlation, errorCode: 0, baseOffset: 0, logAppendTimeMs: -1, logStartOffset: 0, ...fields } as Message)
+  out.tell(
+    to.replyTo,
+    {
+      kind: 'appended',
+      correlation: to.correlation,
+      errorCode: 0,
+      baseOffset: 0,
+      logAppendTimeMs: -1,
+      logStartOffset: 0,
+      ...fields
+    } as Message
+  )
 }
 
 export function fetched (to: AnyMessage, out: Outbox, fields: object = {}): void {
-  out.tell(to.replyTo, { kind: 'fetched', correlation: to.correlation, errorCode: 0, highWatermark: 0, lastStableOffset: 0, logStartOffset: 0, plan: null, ...fields } as Message)
+  out.tell(
+    to.replyTo,
+    {
+      kind: 'fetched',
+      correlation: to.correlation,
+      errorCode: 0,
+      highWatermark: 0,
+      lastStableOffset: 0,
+      logStartOffset: 0,
+      plan: null,
+      ...fields
+    } as Message
+  )
 }

@@ -38,7 +38,11 @@ t.test('an answer to the network actor before a crash is none to the one after i
 
 t.test('a network actor that crashes while it encodes an answer lets go of all its connections', async t => {
   // An answer that cannot be written: no version has a field for it.
-  const kit = await NetworkKit.open(t, { react: (message, out) => { if (message.kind === 'append') appended(message, out, { baseOffset: Symbol('none') as never }) } })
+  const kit = await NetworkKit.open(t, {
+    react: (message, out) => {
+      if (message.kind === 'append') appended(message, out, { baseOffset: Symbol('none') as never })
+    }
+  })
   const clients = [await kit.connect(t), await kit.connect(t), await kit.connect(t)]
   const lost = clients.map(async client => await t.rejects(append(client, topic, 0, new Uint8Array(100)), /closed/))
   await Promise.all([...lost, ...clients.map(async client => await client.closed)])
@@ -48,16 +52,26 @@ t.test('a network actor that crashes while it encodes an answer lets go of all i
 t.test('a long poll outlasts a move of its partition, also while no more can be held for it', async t => {
   let busy = true
   const kit = await NetworkKit.open(t, {
-    react: (message, out) => { if (message.kind === 'fetch' && message.beyond < 0) fetched(message, out) },
+    react: (message, out) => {
+      if (message.kind === 'fetch' && message.beyond < 0) fetched(message, out)
+    },
     idle: () => !busy
   })
   const [consumer, producer] = [await kit.connect(t), await kit.connect(t)]
   let answered = false
-  fetchFrom(consumer, [{ topic }], { maxWaitMs: 300_000 }).then(() => { answered = true }, () => {})
+  fetchFrom(consumer, [{ topic }], { maxWaitMs: 300_000 }).then(() => {
+    answered = true
+  }, () => {})
   await until(() => kit.system.stats().openAsks === 1)
   const left = kit.leavePartition(ActorState.moving)
   // More than is held for an actor that moves.
-  for (let i = 0; i < 5; i++) producer.send(produce, 9, { acks: -1, timeoutMs: 30_000, topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(1 << 20) }] }] })
+  for (let i = 0; i < 5; i++) {
+    producer.send(produce, 9, {
+      acks: -1,
+      timeoutMs: 30_000,
+      topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(1 << 20) }] }]
+    })
+  }
   await until(() => kit.system.stats().refused > 0)
   const { receives } = kit.system.stats()
   busy = false
@@ -80,7 +94,18 @@ t.test('nobody watches for a client that left while its fetch was planned', asyn
     }
   })
   const client = await kit.connect(t)
-  client.send(fetch, 12, { maxWaitMs: 300_000, minBytes: 1, maxBytes: 1 << 20, sessionId: 0, sessionEpoch: -1, topics: [{ name: topic, partitions: [{ index: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20, currentLeaderEpoch: -1 }] }], forgottenTopics: [] })
+  client.send(fetch, 12, {
+    maxWaitMs: 300_000,
+    minBytes: 1,
+    maxBytes: 1 << 20,
+    sessionId: 0,
+    sessionEpoch: -1,
+    topics: [{
+      name: topic,
+      partitions: [{ index: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20, currentLeaderEpoch: -1 }]
+    }],
+    forgottenTopics: []
+  })
   await until(() => planned !== undefined)
   client.close()
   await until(() => kit.network.openExchanges === 0)
@@ -89,19 +114,36 @@ t.test('nobody watches for a client that left while its fetch was planned', asyn
   t.equal(kit.system.stats().openAsks, 0)
 })
 
-t.test('what one fetch copies out of partitions\' memory is bounded, and the files give the rest', async t => {
+t.test("what one fetch copies out of partitions' memory is bounded, and the files give the rest", async t => {
   const memory = new Uint8Array(60_000)
   let lent = 0
   let lentMax = 0
   let reads = 0
   const lease = (bytes: Uint8Array) => {
     lentMax = Math.max(lentMax, lent += bytes.length)
-    return { bytes, release: () => { lent -= bytes.length } }
+    return {
+      bytes,
+      release: () => {
+        lent -= bytes.length
+      }
+    }
   }
   const kit = await NetworkKit.open(t, {
     partitions: 400,
     react: (message, out) => {
-      const plan = { segmentBase: 0, fileId: 1, position: 0, indexed: true, version: 1, bytes: memory.length, offset: 0, endOffset: 1, highWatermark: 1, hot: true, memory }
+      const plan = {
+        segmentBase: 0,
+        fileId: 1,
+        position: 0,
+        indexed: true,
+        version: 1,
+        bytes: memory.length,
+        offset: 0,
+        endOffset: 1,
+        highWatermark: 1,
+        hot: true,
+        memory
+      }
       if (message.kind === 'fetch') fetched(message, out, { highWatermark: 1, plan })
     },
     reader: {
@@ -116,7 +158,10 @@ t.test('what one fetch copies out of partitions\' memory is bounded, and the fil
   const client = await kit.connect(t)
   const from = Array.from({ length: 400 }, (_, partition) => ({ topic, partition, bytes: 60_000 }))
   const response = await fetchFrom(client, from, { maxBytes: 50 << 20 })
-  t.equal([...partitionsOf(response).values()].filter(partition => partition.records!.length > 0).length, Math.ceil((8 << 20) / 60_000))
+  t.equal(
+    [...partitionsOf(response).values()].filter(partition => partition.records!.length > 0).length,
+    Math.ceil((8 << 20) / 60_000)
+  )
   t.ok(lentMax <= (8 << 20) + memory.length, `${lentMax} bytes`)
   t.ok(reads > 0)
   await until(() => lent === 0)
@@ -125,7 +170,11 @@ t.test('what one fetch copies out of partitions\' memory is bounded, and the fil
 t.test('a fetch whose partition cannot be asked says the one error that consumers ask again for', async t => {
   for (const reason of ['mailbox-full', 'expired', 'restarting', 'dead']) {
     const kit = await NetworkKit.open(t, {
-      react: (message, out) => { if (message.kind === 'fetch') out.tell(message.replyTo, { kind: 'undeliverable', correlation: message.correlation, reason } as AnyMessage) }
+      react: (message, out) => {
+        if (message.kind === 'fetch') {
+          out.tell(message.replyTo, { kind: 'undeliverable', correlation: message.correlation, reason } as AnyMessage)
+        }
+      }
     })
     const response = await fetchFrom(await kit.connect(t), [{ topic }])
     t.equal(partitionsOf(response).get(`${topic}/0`)!.errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER, reason)
@@ -137,7 +186,7 @@ t.test('once the broker stops no request begins, whoever waits', async t => {
   const kit = await NetworkKit.open(t, {
     react: (message, out) => {
       if (message.kind === 'append') appends.push({ ...message, records: undefined })
-      if (message.kind === 'answer') for (const one of appends.splice(0)) appended(one, out)
+      if (message.kind === 'answer') { for (const one of appends.splice(0)) appended(one, out) }
     }
   })
   const client = await kit.connect(t)
@@ -197,7 +246,12 @@ t.test('behind a batch without acknowledgement that is refused nothing more of i
     }
   })
   const client = await kit.connect(t)
-  const request = (acks: number) => requestFrame(produce, 9, { acks, timeoutMs: 1000, topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(70) }] }] })
+  const request = (acks: number) =>
+    requestFrame(produce, 9, {
+      acks,
+      timeoutMs: 1000,
+      topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(70) }] }]
+    })
   client.socket.write(Buffer.concat([request(0), request(-1), request(-1)]))
   await client.closed
   t.equal(appends, 1)

@@ -10,7 +10,11 @@ t.test('an answer finds its asker once; late and doubled ones find nobody; credi
   const settled: number[] = []
   const open = new OpenRequests(0, (_target, bytes) => settled.push(bytes))
   const answers: number[] = []
-  const asker = { answered: (part: number) => { answers.push(part) } }
+  const asker = {
+    answered: (part: number) => {
+      answers.push(part)
+    }
+  }
   const first = open.open(asker, 1, target, 10)
   const second = open.open(asker, 2, target, 20)
   t.not(first, 0)
@@ -26,7 +30,7 @@ t.test('an answer finds its asker once; late and doubled ones find nobody; credi
     third = open.open(asker, 3, target, 30)
   }
   open.answer(reply(second))
-  t.same(answers, [2], 'an answer to the slot\'s earlier request')
+  t.same(answers, [2], "an answer to the slot's earlier request")
   open.forget(third)
   open.answer(reply(third))
   open.answer(reply(first))
@@ -44,7 +48,11 @@ t.test('a correlation comes again late, is never 0, and never that of a life bef
   for (let life = 0; life < 3; life++) {
     const open = new OpenRequests(life, () => {})
     const seen = new Set<number>()
-    for (let correlation = open.open(asker, 0, target, 0); !seen.has(correlation); correlation = open.open(asker, 0, target, 0)) {
+    for (
+      let correlation = open.open(asker, 0, target, 0);
+      !seen.has(correlation);
+      correlation = open.open(asker, 0, target, 0)
+    ) {
       seen.add(correlation)
       open.answer(reply(correlation))
     }
@@ -61,7 +69,11 @@ t.test('a correlation comes again late, is never 0, and never that of a life bef
 t.test('all slots can be open at once', t => {
   const open = new OpenRequests(7, () => {})
   const answered: number[] = []
-  const asker = { answered: (part: number) => { answered.push(part) } }
+  const asker = {
+    answered: (part: number) => {
+      answered.push(part)
+    }
+  }
   const correlations: number[] = []
   while (open.room > 0) correlations.push(open.open(asker, correlations.length, target, 0))
   t.equal(new Set(correlations).size, 65_536)

@@ -18,7 +18,8 @@ import { frameOf, hello, RawPeer } from './raw-peer.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const refusals = (broker: Broker, name: (typeof peerRefusalReasons)[number]): number => broker.count(metrics.peerRefusals, peerRefusalReasons.indexOf(name))
+const refusals = (broker: Broker, name: (typeof peerRefusalReasons)[number]): number =>
+  broker.count(metrics.peerRefusals, peerRefusalReasons.indexOf(name))
 
 function raftBody (message: RaftMessage, group: RaftGroupKey = groups[0]!): Uint8Array {
   const { bytes, view } = memoryOf(new ArrayBuffer(groupKeyBytes + raftMessageBytes(message)))
@@ -29,7 +30,10 @@ function raftBody (message: RaftMessage, group: RaftGroupKey = groups[0]!): Uint
 
 /** A message for a partition, as the links of another broker send it. */
 function askBody (message: unknown, changes: object = {}): Uint8Array {
-  return Buffer.concat([raftBody({ kind: 'timeout-now', from: 7, to: 1, term: 1 } as RaftMessage).subarray(0, groupKeyBytes), encode({ life: 5, number: 1, thread: 0, message, ...changes })])
+  return Buffer.concat([
+    raftBody({ kind: 'timeout-now', from: 7, to: 1, term: 1 } as RaftMessage).subarray(0, groupKeyBytes),
+    encode({ life: 5, number: 1, thread: 0, message, ...changes })
+  ])
 }
 
 t.test('hellos that do not fit are refused with the reason', async t => {
@@ -51,7 +55,15 @@ t.test('hellos that do not fit are refused with the reason', async t => {
     const refused = await peer.refusal()
     t.match(refused, { code, reason }, JSON.stringify(changes))
   }
-  t.same([refusals(broker, 'cluster'), refusals(broker, 'member'), refusals(broker, 'version'), refusals(broker, 'malformed')], [2, 2, 2, 3])
+  t.same(
+    [
+      refusals(broker, 'cluster'),
+      refusals(broker, 'member'),
+      refusals(broker, 'version'),
+      refusals(broker, 'malformed')
+    ],
+    [2, 2, 2, 3]
+  )
   t.equal(broker.said(/^refused \(cluster\)/).length, 1, 'a flood of refusals is a line now and then')
   await until(() => broker.count(metrics.peerConnections) === 0)
 })
@@ -152,9 +164,17 @@ t.test('peers that were welcomed and then say what is none', async t => {
     'no question': frameOf(FrameKey.ask, 1, good.subarray(0, 20)),
     'a question without a kind': frameOf(FrameKey.ask, 1, askBody({ token: 1 })),
     'a question of nobody': frameOf(FrameKey.ask, 1, askBody({ kind: 'end-claim', token: 1 }, { life: undefined })),
-    'a question that waits for a text': frameOf(FrameKey.ask, 1, askBody({ kind: 'extend-job', id: 1, token: 1 }, { waitMs: 'x' })),
+    'a question that waits for a text': frameOf(
+      FrameKey.ask,
+      1,
+      askBody({ kind: 'extend-job', id: 1, token: 1 }, { waitMs: 'x' })
+    ),
     'no answer': frameOf(FrameKey.answer, 1, encode({ life: 1, number: 1, thread: 0 })),
-    'an answer to a thread below 0': frameOf(FrameKey.answer, 1, encode({ life: 1, number: 1, thread: -1, reply: { kind: 'job-done' } })),
+    'an answer to a thread below 0': frameOf(
+      FrameKey.answer,
+      1,
+      encode({ life: 1, number: 1, thread: -1, reply: { kind: 'job-done' } })
+    ),
     'too large': frameOf(FrameKey.raft, 1, new Uint8Array(100_001))
   }
   for (const [name, bytes] of Object.entries(cases)) {
@@ -194,7 +214,9 @@ t.test('partitions get from other brokers only what they take from them, and onl
     [{ kind: 'end-claim', token: 1, correlation: 3 }]
   ]
   let number = 0
-  for (const [message, waitMs] of refused) peer.write(frameOf(FrameKey.ask, 1, askBody(message, { number: ++number, waitMs })))
+  for (const [message, waitMs] of refused) {
+    peer.write(frameOf(FrameKey.ask, 1, askBody(message, { number: ++number, waitMs })))
+  }
   peer.write(frameOf(FrameKey.ask, 1, askBody({ ...extend, ofALaterVersion: 1 }, { number: ++number, waitMs: 10 })))
   await until(() => broker.got('extend-job').length > 0)
   t.equal(broker.received.filter(({ actor }) => actor === groupIds[0]).length, 1)
@@ -219,7 +241,12 @@ t.test('a group that is not here costs its message and nothing else', async t =>
 t.test('frames cut at every place, and bytes that were changed, end a connection and never the broker', async t => {
   const [broker, other] = await openPair(t)
   const chance = seededChance(4)
-  const frames = Buffer.concat([...oneOfEachKind().map(message => frameOf(FrameKey.raft, 1, raftBody({ ...message, from: 7, to: 1 } as RaftMessage))), frameOf(FrameKey.controller, 1, encode({ kind: 'x' }))])
+  const frames = Buffer.concat([
+    ...oneOfEachKind().map(message =>
+      frameOf(FrameKey.raft, 1, raftBody({ ...message, from: 7, to: 1 } as RaftMessage))
+    ),
+    frameOf(FrameKey.controller, 1, encode({ kind: 'x' }))
+  ])
   const before = broker.got('raft-in').length
   for (let cut = 0; cut < frames.length; cut += 1 + chance.uint32() % 7) {
     const peer = await (await RawPeer.connect(t, broker)).greet(broker)
@@ -278,7 +305,11 @@ t.test('more connections than there may be are refused', async t => {
 t.test('a thread of a peer that connects anew takes the place of its connection before', async t => {
   const broker = await Broker.open(t, { member: 1 })
   const first = await (await RawPeer.connect(t, broker)).greet(broker)
-  const others = await Promise.all([{ thread: 1 }, { from: 8 as MemberId }, { purpose: Purpose.beat }].map(async changes => await (await RawPeer.connect(t, broker)).greet(broker, changes)))
+  const others = await Promise.all(
+    [{ thread: 1 }, { from: 8 as MemberId }, { purpose: Purpose.beat }].map(async changes =>
+      await (await RawPeer.connect(t, broker)).greet(broker, changes)
+    )
+  )
   const second = await (await RawPeer.connect(t, broker)).greet(broker)
   await first.until(() => first.closed)
   // A way there and back, so that what was to be closed is.

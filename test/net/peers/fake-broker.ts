@@ -4,10 +4,22 @@ import net from 'node:net'
 import type { Test } from 'tap'
 import type { PeerAddress } from '../../../src/replica/link-messages.ts'
 import type { MemberId, NodeId } from '../../../src/base/domain/ids.ts'
-import { FrameKey, type Hello, readHeader, readHello, Refusal, refusedFrame, welcomeFrame } from '../../../src/net/peers/frames.ts'
+import {
+  FrameKey,
+  type Hello,
+  readHeader,
+  readHello,
+  Refusal,
+  refusedFrame,
+  welcomeFrame
+} from '../../../src/net/peers/frames.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
 
-export interface FakeFrame { readonly key: number, readonly correlation: number, readonly bytes: Buffer }
+export interface FakeFrame {
+  readonly key: number
+  readonly correlation: number
+  readonly bytes: Buffer
+}
 
 /** What came over one connection, behind its hello. */
 export class FakeConnection {
@@ -21,7 +33,9 @@ export class FakeConnection {
   constructor (socket: net.Socket, answer: (connection: FakeConnection, frame: FakeFrame) => void) {
     this.socket = socket
     socket.on('error', () => {})
-    socket.on('close', () => { this.closed = true })
+    socket.on('close', () => {
+      this.closed = true
+    })
     socket.on('data', (chunk: Buffer) => {
       this.#chunks.push(chunk)
       this.#bytes += chunk.length
@@ -60,7 +74,9 @@ export class FakeBroker {
 
   private constructor (member: number) {
     this.member = member as MemberId
-    this.#server = net.createServer(socket => { this.connections.push(new FakeConnection(socket, (connection, frame) => this.onFrame(connection, frame))) })
+    this.#server = net.createServer(socket => {
+      this.connections.push(new FakeConnection(socket, (connection, frame) => this.onFrame(connection, frame)))
+    })
   }
 
   static async listen (t: Test, member: number): Promise<FakeBroker> {
@@ -72,7 +88,12 @@ export class FakeBroker {
   }
 
   get address (): PeerAddress {
-    return { member: this.member, nodeId: this.member as number as NodeId, host: '127.0.0.1', port: (this.#server.address() as net.AddressInfo).port }
+    return {
+      member: this.member,
+      nodeId: this.member as number as NodeId,
+      host: '127.0.0.1',
+      port: (this.#server.address() as net.AddressInfo).port
+    }
   }
 
   of (purpose: number): FakeConnection[] {

@@ -10,7 +10,11 @@ t.setTimeout(600_000)
 const one = 1 as MemberId
 const two = 2 as MemberId
 
-function setUp (): { liveness: Liveness, told: string[], ticks: (count: number, answers?: readonly MemberId[]) => void } {
+function setUp (): {
+  liveness: Liveness
+  told: string[]
+  ticks: (count: number, answers?: readonly MemberId[]) => void
+} {
   const told: string[] = []
   let now = 1000
   const liveness = new Liveness(now, (member, up) => told.push(`${member} ${up ? 'up' : 'down'}`))

@@ -2,7 +2,14 @@
 import type { HostPort } from '../../../src/base/address.ts'
 import { seededChance } from '../../../src/base/prng.ts'
 import { eachFrame, lengthBytes } from '../../../src/net/peers/frames.ts'
-import type { CloseReason, FrameConnection, FrameHandler, ListenAt, Transport, TransportListener } from '../../../src/net/peers/transport.ts'
+import type {
+  CloseReason,
+  FrameConnection,
+  FrameHandler,
+  ListenAt,
+  Transport,
+  TransportListener
+} from '../../../src/net/peers/transport.ts'
 import type { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 
 type Accept = (connection: FrameConnection) => FrameHandler
@@ -47,7 +54,12 @@ export class MemoryNetwork {
   #listen ({ port }: ListenAt, accept: Accept): TransportListener {
     const accepts = this.#listeners.get(port) ?? []
     this.#listeners.set(port, [...accepts, accept])
-    return { port, close: async () => { this.#listeners.set(port, this.#listeners.get(port)!.filter(other => other !== accept)) } }
+    return {
+      port,
+      close: async () => {
+        this.#listeners.set(port, this.#listeners.get(port)!.filter(other => other !== accept))
+      }
+    }
   }
 
   #connect (from: number, { port }: HostPort, handler: FrameHandler): FrameConnection {
@@ -97,17 +109,23 @@ export class Side implements FrameConnection {
         this.keys.add(key)
         for (let times = chance.next() < loss ? 0 : chance.next() < twice ? 2 : 1; times > 0; times--) {
           const frame = piece.slice(start - lengthBytes, end)
-          scheduler.later(delayMs, () => { if (!this.#isCut) this.other?.deliver(frame) })
+          scheduler.later(delayMs, () => {
+            if (!this.#isCut) this.other?.deliver(frame)
+          })
         }
       })
     }
     // As a kernel that is busy: copied, but told later.
     if (chance.next() < 0.5) return true
-    scheduler.later(delayMs, () => { if (!this.closed) this.handler.taken() })
+    scheduler.later(delayMs, () => {
+      if (!this.closed) this.handler.taken()
+    })
     return false
   }
 
-  get #isCut (): boolean { return this.lost || this.other?.lost === true || this.#network.cut.has(this.#way) }
+  get #isCut (): boolean {
+    return this.lost || this.other?.lost === true || this.#network.cut.has(this.#way)
+  }
 
   deliver (frame: Uint8Array): void {
     if (this.closed) return

@@ -14,17 +14,31 @@ import { type AnyMessage, Broker, groupIds, groups } from './peer-kit.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-const put = (tube: string, body: Uint8Array = Buffer.from('hello')): Question<PutJobs> => ({ kind: 'put-jobs', jobs: [{ tube, priority: 1, delayMs: 0, ttrMs: 60_000, ownId: '', body }] })
+const put = (tube: string, body: Uint8Array = Buffer.from('hello')): Question<PutJobs> => ({
+  kind: 'put-jobs',
+  jobs: [{ tube, priority: 1, delayMs: 0, ttrMs: 60_000, ownId: '', body }]
+})
 const finish: Question<FinishJob> = { kind: 'finish-job', id: 5, token: 6, to: 'deleted', delayMs: 0, priority: -1 }
-const stored = ({ replyTo, correlation }: AnyMessage, out: Outbox): void => out.tell(replyTo, { kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] } as Message)
+const stored = ({ replyTo, correlation }: AnyMessage, out: Outbox): void =>
+  out.tell(replyTo, { kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] } as Message)
 
-interface World { readonly scheduler: VirtualScheduler, readonly network: MemoryNetwork, readonly a: Broker, readonly b: Broker }
+interface World {
+  readonly scheduler: VirtualScheduler
+  readonly network: MemoryNetwork
+  readonly a: Broker
+  readonly b: Broker
+}
 
 /** Two brokers that know each other; `partition` is what those of the second one do. */
-async function setUp (t: Test, partition: (message: AnyMessage, out: Outbox) => void = stored, threads = 1): Promise<World> {
+async function setUp (
+  t: Test,
+  partition: (message: AnyMessage, out: Outbox) => void = stored,
+  threads = 1
+): Promise<World> {
   const scheduler = new VirtualScheduler()
   const network = new MemoryNetwork(scheduler)
-  const open = async (member: number): Promise<Broker> => await Broker.open(t, { member, port: member, threads, scheduler, transport: network.transport(member), partition })
+  const open = async (member: number): Promise<Broker> =>
+    await Broker.open(t, { member, port: member, threads, scheduler, transport: network.transport(member), partition })
   const [a, b] = [await open(1), await open(2)]
   a.know(b)
   b.know(a)
@@ -38,9 +52,13 @@ t.test('the partition is asked, and its answer comes back to whoever asked, betw
     const correlation = a.ask(b.member, put(`tube-${thread}`), { group: groups[thread]!, thread })
     await scheduler.advance(10)
     t.same(a.answersTo(correlation), [{ kind: 'jobs-put', correlation, errorCode: 0, ids: [7], known: [] }])
-    t.match(b.got('put-jobs', groupIds[thread]), [{ jobs: [{ tube: `tube-${thread}`, body: new Uint8Array(Buffer.from('hello')) }] }])
+    t.match(b.got('put-jobs', groupIds[thread]), [{
+      jobs: [{ tube: `tube-${thread}`, body: new Uint8Array(Buffer.from('hello')) }]
+    }])
   }
-  a.tell({ kind: 'tell-partition', to: b.member, group: groups[1], message: { kind: 'end-claim', token: 9 } } as Message)
+  a.tell(
+    { kind: 'tell-partition', to: b.member, group: groups[1], message: { kind: 'end-claim', token: 9 } } as Message
+  )
   await scheduler.advance(10)
   t.same(b.got('end-claim', groupIds[1]), [{ kind: 'end-claim', token: 9 }])
   t.same([...a.crashes, ...b.crashes], [])
@@ -55,7 +73,7 @@ t.test('frames are lost, doubled and overtaken, connections end: no question is 
   for (let i = 0; i < 2000; i++) {
     network.delayMs = chance.next() < 0.1 ? 20 : 1
     asked.push(a.ask(b.member, put(`tube-${i}`), { waitMs: 2000 }))
-    if (i % 500 === 499) for (const side of network.sides) side.close('reset')
+    if (i % 500 === 499) { for (const side of network.sides) side.close('reset') }
     await scheduler.advance(5)
   }
   await scheduler.advance(10_000)
@@ -72,7 +90,11 @@ t.test('what cannot be sent is refused at once', async t => {
   const reasonOf = (correlation: number): string => a.answersTo(correlation)[0]?.reason
   t.equal(reasonOf(a.ask(9 as MemberId, finish)), 'mailbox-full', 'there is no such member')
   const first = a.ask(b.member, put('x', new Uint8Array(openBytesMax / 2)))
-  t.equal(reasonOf(a.ask(b.member, put('x', new Uint8Array(openBytesMax / 2)))), 'mailbox-full', 'too many bytes are open')
+  t.equal(
+    reasonOf(a.ask(b.member, put('x', new Uint8Array(openBytesMax / 2)))),
+    'mailbox-full',
+    'too many bytes are open'
+  )
   t.equal(reasonOf(first), undefined)
   b.tell({ kind: 'peers-changed', peers: [] } as Message)
   network.cutOff(1, 2)
@@ -118,7 +140,9 @@ t.test('a question ends when its group is not there, its peer or connection is l
 
 t.test('an answer to an earlier life of the links is dropped', async t => {
   const waiting: Array<() => void> = []
-  const { scheduler, a, b } = await setUp(t, (message, out) => { waiting.push(() => stored(message, out)) })
+  const { scheduler, a, b } = await setUp(t, (message, out) => {
+    waiting.push(() => stored(message, out))
+  })
   const before = a.ask(b.member, put('before'))
   await scheduler.advance(10)
   a.crash()
@@ -138,7 +162,10 @@ t.test('an answer to an earlier life of the links is dropped', async t => {
 t.test('an answer that is none to this question, or malformed, reaches nobody', async t => {
   const answers = [{ kind: 'job-done', errorCode: 0, isDone: true }, { kind: 'jobs-put', errorCode: 0, ids: 'x' }]
   let next = 0
-  const { scheduler, a, b } = await setUp(t, ({ replyTo, correlation }, out) => out.tell<AnyMessage>(replyTo, { ...answers[next++]!, correlation }))
+  const { scheduler, a, b } = await setUp(
+    t,
+    ({ replyTo, correlation }, out) => out.tell<AnyMessage>(replyTo, { ...answers[next++]!, correlation })
+  )
   for (const answer of answers) {
     const correlation = a.ask(b.member, put('x'))
     await scheduler.advance(10)
@@ -149,7 +176,11 @@ t.test('an answer that is none to this question, or malformed, reaches nobody', 
 t.test('an answer that is too large is replaced by a short one', async t => {
   const body = new Uint8Array(1 << 20)
   const job = { id: 1, tube: 'x', priority: 1, ttrMs: 1000, attempts: 1, body }
-  const { scheduler, a, b } = await setUp(t, ({ replyTo, correlation }, out) => out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode: 0, jobs: Array(40).fill(job) }))
+  const { scheduler, a, b } = await setUp(
+    t,
+    ({ replyTo, correlation }, out) =>
+      out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode: 0, jobs: Array(40).fill(job) })
+  )
   const claim: Question<ClaimJobs> = { kind: 'claim-jobs', tubes: ['x'], limit: 40, token: 3, waitMs: 0 }
   const correlation = a.ask(b.member, claim)
   await scheduler.advance(10)

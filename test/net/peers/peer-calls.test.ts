@@ -21,13 +21,19 @@ t.setTimeout(600_000)
 /** What nobody waits for in these tests, unless it is about waiting. */
 const longMs = 60_000
 
-const calls = new PeerCalls({ transport: new SocketTransport({ assemblyBytesMax: 8 << 20 }), scheduler: nodeScheduler, logger: silentLogger })
+const calls = new PeerCalls({
+  transport: new SocketTransport({ assemblyBytesMax: 8 << 20 }),
+  scheduler: nodeScheduler,
+  logger: silentLogger
+})
 
 async function joinable (t: Test, answer: (body: any) => object | undefined): Promise<Broker> {
   const controller: BrokerOptions['controller'] = (message, out) => {
     if (message.kind !== 'join') return
     const reply = answer(message.body)
-    if (reply !== undefined) out.tell(message.replyTo, { kind: 'joined', correlation: message.correlation, ...reply } as AnyMessage)
+    if (reply !== undefined) {
+      out.tell(message.replyTo, { kind: 'joined', correlation: message.correlation, ...reply } as AnyMessage)
+    }
   }
   return await Broker.open(t, { member: 1, controller })
 }
@@ -35,10 +41,20 @@ async function joinable (t: Test, answer: (body: any) => object | undefined): Pr
 t.test('a member says who it is, and so does a broker that is none yet', async t => {
   const broker = await Broker.open(t, { member: 1 })
   t.same(await calls.discover(broker.address, longMs), { nodeName: 'node-1' })
-  const answering = await calls.answer({ host: '127.0.0.1', port: 0 }, () => ({ nodeName: 'fresh', clusterId: null, list: [1, 2] }))
+  const answering = await calls.answer({ host: '127.0.0.1', port: 0 }, () => ({
+    nodeName: 'fresh',
+    clusterId: null,
+    list: [1, 2]
+  }))
   const at = { host: '127.0.0.1', port: answering.port }
-  t.same(await Promise.all([calls.discover(at, longMs), calls.discover(at, longMs)]), Array(2).fill({ nodeName: 'fresh', clusterId: null, list: [1, 2] }))
-  await t.rejects(calls.join(at, { nodeName: 'x' }, longMs), /refused \(unavailable\): this broker belongs to no cluster yet/)
+  t.same(
+    await Promise.all([calls.discover(at, longMs), calls.discover(at, longMs)]),
+    Array(2).fill({ nodeName: 'fresh', clusterId: null, list: [1, 2] })
+  )
+  await t.rejects(
+    calls.join(at, { nodeName: 'x' }, longMs),
+    /refused \(unavailable\): this broker belongs to no cluster yet/
+  )
   const peer = await RawPeer.connect(t, answering)
   peer.write(helloFrame(hello(broker)))
   t.match(await peer.refusal(), { code: Refusal.unavailable })
@@ -57,8 +73,21 @@ t.test('a join goes to the controller, and its answer comes back as it is', asyn
   const broker = await joinable(t, body => ({ errorCode: 0, member: body.number, peers: [{ host: 'h', port: 1 }] }))
   // In all more than may wait at a time.
   for (let round = 0; round < 5; round++) {
-    const answers = await Promise.all(Array.from({ length: 20 }, async (_, number) => await calls.join(broker.address, { nodeName: 'n', number }, longMs)))
-    t.same(answers, Array.from({ length: 20 }, (_, number) => ({ kind: 'joined', errorCode: 0, member: number, peers: [{ host: 'h', port: 1 }] })))
+    const answers = await Promise.all(
+      Array.from(
+        { length: 20 },
+        async (_, number) => await calls.join(broker.address, { nodeName: 'n', number }, longMs)
+      )
+    )
+    t.same(
+      answers,
+      Array.from({ length: 20 }, (_, number) => ({
+        kind: 'joined',
+        errorCode: 0,
+        member: number,
+        peers: [{ host: 'h', port: 1 }]
+      }))
+    )
   }
   await until(() => broker.count(metrics.peerConnections) === 0)
 })
@@ -66,9 +95,19 @@ t.test('a join goes to the controller, and its answer comes back as it is', asyn
 t.test('several questions over one connection are answered with their numbers', async t => {
   const broker = await joinable(t, body => ({ echo: body.text }))
   const peer = await RawPeer.connect(t, broker)
-  peer.write(Buffer.concat([packedFrame(FrameKey.join, 5, { text: 'x' }), packedFrame(FrameKey.discover, 6, undefined), packedFrame(FrameKey.join, 7, { text: 'y' })]))
+  peer.write(
+    Buffer.concat([
+      packedFrame(FrameKey.join, 5, { text: 'x' }),
+      packedFrame(FrameKey.discover, 6, undefined),
+      packedFrame(FrameKey.join, 7, { text: 'y' })
+    ])
+  )
   await peer.until(() => peer.frames.length === 3)
-  t.same(peer.frames.map(({ key, correlation }) => [key, correlation]).toSorted((a, b) => a[1]! - b[1]!), [[FrameKey.joined, 5], [FrameKey.discovered, 6], [FrameKey.joined, 7]])
+  t.same(peer.frames.map(({ key, correlation }) => [key, correlation]).toSorted((a, b) => a[1]! - b[1]!), [
+    [FrameKey.joined, 5],
+    [FrameKey.discovered, 6],
+    [FrameKey.joined, 7]
+  ])
   peer.write(helloFrame(hello(broker)))
   t.match(await peer.refusal(), { code: Refusal.malformed }, 'who asks is no peer')
 })
@@ -81,7 +120,10 @@ t.test('questions are bounded, in number and in time', async t => {
   const joining = await Promise.all(Array.from({ length: 5 }, async () => await RawPeer.connect(t, broker)))
   for (const other of joining) for (let i = 0; i < 16; i++) other.write(packedFrame(FrameKey.join, i, {}))
   await until(() => joining.flatMap(({ frames }) => frames).length === 16)
-  t.ok(joining.flatMap(({ frames }) => frames).every(({ key }) => key === FrameKey.refused), '64 wait, the others are told so')
+  t.ok(
+    joining.flatMap(({ frames }) => frames).every(({ key }) => key === FrameKey.refused),
+    '64 wait, the others are told so'
+  )
   t.equal(broker.count(metrics.peerRefusals, peerRefusalReasons.indexOf('full')), 16)
   await t.rejects(calls.join(broker.address, { bytes: new Uint8Array(70_000) }, longMs), /at most 65536 are taken/)
 })
@@ -130,7 +172,17 @@ t.test('time runs out: for an answer, and for who is connected and says nothing'
   await late
   network.cut.clear()
   let closed = false
-  network.transport(5).connect({ host: 'x', port: 3 }, { opened: () => {}, frame: () => {}, taken: () => {}, closed: () => { closed = true } })
+  network.transport(5).connect(
+    { host: 'x', port: 3 },
+    {
+      opened: () => {},
+      frame: () => {},
+      taken: () => {},
+      closed: () => {
+        closed = true
+      }
+    }
+  )
   await scheduler.advance(4000)
   t.notOk(closed)
   await scheduler.advance(4000)
@@ -148,9 +200,24 @@ t.test('a broker that stops lets nobody wait', async t => {
 
 t.test('a join that is not understood is refused, and no controller sees it', async t => {
   const broker = await Broker.open(t, { member: 1, readJoin: body => readJoinRequest(body) })
-  const good = { name: 'n', directoryId: 'd', host: 'h', port: 1, raftHost: 'r', raftPort: 2, rack: null, features: { min: 1, max: 1 } }
-  await t.rejects(calls.join(broker.address, { ...good, features: 7 }, longMs), /refused \(malformed\): not understood: its field kind is wrong/)
-  await t.rejects(calls.join(broker.address, { ...good, name: 'no name' }, longMs), /refused \(malformed\): not understood: its field name is wrong/)
+  const good = {
+    name: 'n',
+    directoryId: 'd',
+    host: 'h',
+    port: 1,
+    raftHost: 'r',
+    raftPort: 2,
+    rack: null,
+    features: { min: 1, max: 1 }
+  }
+  await t.rejects(
+    calls.join(broker.address, { ...good, features: 7 }, longMs),
+    /refused \(malformed\): not understood: its field kind is wrong/
+  )
+  await t.rejects(
+    calls.join(broker.address, { ...good, name: 'no name' }, longMs),
+    /refused \(malformed\): not understood: its field name is wrong/
+  )
   t.equal(broker.received.filter(({ message }) => message.kind === 'join').length, 0)
   calls.join(broker.address, { ...good, more: 'of a later version' }, longMs).catch(() => {})
   await until(() => broker.received.some(({ message }) => message.kind === 'join'))

@@ -29,8 +29,15 @@ export const groupIds = [20, 21, 22] as ActorId[]
 export const groups = ['a', 'b', 'c'].map((digit, i) => `${digit.repeat(32)}-${i}` as RaftGroupKey)
 
 export type AnyMessage = Message & Record<string, any>
-export interface Received { readonly actor: ActorId, readonly message: AnyMessage }
-export interface Line { readonly level: string, readonly text: string, readonly fields: Record<string, unknown> }
+export interface Received {
+  readonly actor: ActorId
+  readonly message: AnyMessage
+}
+export interface Line {
+  readonly level: string
+  readonly text: string
+  readonly fields: Record<string, unknown>
+}
 
 export interface BrokerOptions {
   readonly member: number
@@ -81,7 +88,12 @@ export class Broker {
   async start (): Promise<void> {
     const { threads = 1, controller = () => {}, partition = () => {}, scheduler } = this.#options
     this.port = this.#options.port ?? (this.port === 0 ? await freePort() : this.port)
-    this.system = new ActorSystem({ placement: new Placement(createPlacement(64)), codecs: new Codecs(peersCodecs), onEvent: event => this.events.push(event), ...(scheduler && { scheduler }) })
+    this.system = new ActorSystem({
+      placement: new Placement(createPlacement(64)),
+      codecs: new Codecs(peersCodecs),
+      onEvent: event => this.events.push(event),
+      ...(scheduler && { scheduler })
+    })
     for (const id of [controllerId, ...groupIds]) {
       await this.system.start(id, async () => ({
         receive: (message, out) => {
@@ -102,31 +114,49 @@ export class Broker {
     const transport = this.#options.transport ?? new SocketTransport({ assemblyBytesMax: 32 << 20 })
     this.transports[thread] = transport
     await this.system.start(linksId(thread), async ({ self }) => {
-      const links = await PeerLinks.open({
-        identity: {
-          clusterId: this.#options.clusterId ?? clusterId,
-          member: this.member,
-          nodeName: `node-${this.member}`,
-          directoryId: String(this.member).padStart(32, '0'),
-          incarnation: this.#incarnation
+      const links = await PeerLinks.open(
+        {
+          identity: {
+            clusterId: this.#options.clusterId ?? clusterId,
+            member: this.member,
+            nodeName: `node-${this.member}`,
+            directoryId: String(this.member).padStart(32, '0'),
+            incarnation: this.#incarnation
+          },
+          thread: thread as ThreadIndex,
+          links: Array.from({ length: threads }, (_, i) => linksId(i)),
+          controller: controllerId,
+          listen: { host: '127.0.0.1', port: this.port, reusePort: true },
+          discovered: () => ({ nodeName: `node-${this.member}` }),
+          ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
+          foreignKinds: foreignJobKinds,
+          limits: { ...peerLimits(1 << 20), ...this.#options.limits }
         },
-        thread: thread as ThreadIndex,
-        links: Array.from({ length: threads }, (_, i) => linksId(i)),
-        controller: controllerId,
-        listen: { host: '127.0.0.1', port: this.port, reusePort: true },
-        discovered: () => ({ nodeName: `node-${this.member}` }),
-        ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
-        foreignKinds: foreignJobKinds,
-        limits: { ...peerLimits(1 << 20), ...this.#options.limits }
-      }, { self, runtime: this.system, transport, chance: seededChance(this.member + 100 * this.#lives++), metrics: this.metrics, logger: this.#logger() })
+        {
+          self,
+          runtime: this.system,
+          transport,
+          chance: seededChance(this.member + 100 * this.#lives++),
+          metrics: this.metrics,
+          logger: this.#logger()
+        }
+      )
       this.links[thread] = links
       return links
     })
   }
 
   #logger (): Logger {
-    const line = (level: string) => (fields: Record<string, unknown>, text: string): void => { this.lines.push({ level, text, fields }) }
-    return { ...silentLogger, debug: line('debug'), info: line('info'), warn: line('warn'), error: line('error') } as unknown as Logger
+    const line = (level: string) => (fields: Record<string, unknown>, text: string): void => {
+      this.lines.push({ level, text, fields })
+    }
+    return {
+      ...silentLogger,
+      debug: line('debug'),
+      info: line('info'),
+      warn: line('warn'),
+      error: line('error')
+    } as unknown as Logger
   }
 
   async stop (): Promise<void> {
@@ -144,7 +174,12 @@ export class Broker {
 
   /** The present life of the links ends by a defect. */
   crash (thread = 0): void {
-    this.tell({ kind: 'link-timer', due: () => { throw new Error('a defect') } } as Message, thread)
+    this.tell({
+      kind: 'link-timer',
+      due: () => {
+        throw new Error('a defect')
+      }
+    } as Message, thread)
   }
 
   get address (): PeerAddress {
@@ -154,7 +189,14 @@ export class Broker {
   /** What a controller tells the links: the groups here, and who else there is. */
   tellAll (links: ActorId): void {
     this.system.tell(links, { kind: 'peers-changed', peers: this.peers } as Message)
-    this.system.tell(links, { kind: 'raft-groups-changed', placed: groups.map((group, i) => ({ group, actor: groupIds[i]! })), removed: [] } as Message)
+    this.system.tell(
+      links,
+      {
+        kind: 'raft-groups-changed',
+        placed: groups.map((group, i) => ({ group, actor: groupIds[i]! })),
+        removed: []
+      } as Message
+    )
   }
 
   know (...others: Broker[]): void {
@@ -177,18 +219,24 @@ export class Broker {
   /** Asks a partition on another broker in the name of the controller. @returns the correlation of the answer */
   ask (to: MemberId, question: Message, { group = groups[0]!, waitMs = 10_000, thread = 0 } = {}): number {
     const correlation = ++this.#correlation
-    this.system.ask(linksId(thread), { kind: 'ask-partition', replyTo: controllerId, correlation, to, group, question, waitMs } as Request, 2 * waitMs)
+    this.system.ask(
+      linksId(thread),
+      { kind: 'ask-partition', replyTo: controllerId, correlation, to, group, question, waitMs } as Request,
+      2 * waitMs
+    )
     return correlation
   }
 
   /** Answers that the controller got to a question of {@link ask}. */
   answersTo (correlation: number): AnyMessage[] {
-    return this.received.filter(({ actor, message }) => actor === controllerId && message.correlation === correlation).map(({ message }) => message)
+    return this.received.filter(({ actor, message }) => actor === controllerId && message.correlation === correlation)
+      .map(({ message }) => message)
   }
 
   /** What one actor, or all, were told of a kind. */
   got (kind: string, actor?: ActorId): AnyMessage[] {
-    return this.received.filter(told => told.message.kind === kind && (actor === undefined || told.actor === actor)).map(({ message }) => message)
+    return this.received.filter(told => told.message.kind === kind && (actor === undefined || told.actor === actor))
+      .map(({ message }) => message)
   }
 
   raftOf (actor: ActorId): RaftMessage[] {
@@ -210,7 +258,11 @@ export class Broker {
 }
 
 /** Two brokers whose links are open, both ways. */
-export async function openPair (t: Test, first: Partial<BrokerOptions> = {}, second: Partial<BrokerOptions> = {}): Promise<[Broker, Broker]> {
+export async function openPair (
+  t: Test,
+  first: Partial<BrokerOptions> = {},
+  second: Partial<BrokerOptions> = {}
+): Promise<[Broker, Broker]> {
   const a = await Broker.open(t, { member: 1, ...first })
   const b = await Broker.open(t, { member: 2, ...second })
   a.know(b)

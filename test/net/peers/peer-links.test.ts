@@ -31,7 +31,18 @@ t.test('large messages of many pieces, and what follows them in the same turn', 
   let sent = 0
   for (const [i, pieces] of sizes.entries()) {
     const batches = pieces.map((size, j) => new Uint8Array(size).fill(16 * i + j + 1))
-    const message = { kind: 'append-entries', from: a.member, to: b.member, term: 7, offset: i, previousTerm: 3, endOffset: i + 1, entryTerm: 7, highWatermark: i, batches }
+    const message = {
+      kind: 'append-entries',
+      from: a.member,
+      to: b.member,
+      term: 7,
+      offset: i,
+      previousTerm: 3,
+      endOffset: i + 1,
+      entryTerm: 7,
+      highWatermark: i,
+      batches
+    }
     a.raft(message as unknown as RaftMessage)
     // Only borrowed: whoever sent it goes on with its memory.
     for (const batch of batches) batch.fill(0xff)
@@ -51,9 +62,19 @@ t.test('large messages of many pieces, and what follows them in the same turn', 
 
 t.test('controllers talk', async t => {
   const [a, b] = await openPair(t)
-  const body = { kind: 'forward', correlation: 5, request: { kind: 'create-topics', names: ['x', 'y'], bytes: new Uint8Array([1, 2]) } }
+  const body = {
+    kind: 'forward',
+    correlation: 5,
+    request: { kind: 'create-topics', names: ['x', 'y'], bytes: new Uint8Array([1, 2]) }
+  }
   a.tell({ kind: 'controller-out', to: b.member, body } as Message)
-  b.tell({ kind: 'controller-out', to: a.member, body: { kind: 'leaders-told', list: Array.from({ length: 20_000 }, (_, i) => ({ i })) } } as Message)
+  b.tell(
+    {
+      kind: 'controller-out',
+      to: a.member,
+      body: { kind: 'leaders-told', list: Array.from({ length: 20_000 }, (_, i) => ({ i })) }
+    } as Message
+  )
   await until(() => b.got('controller-in').length === 1 && a.got('controller-in').length === 1)
   t.same(b.got('controller-in', controllerId), [{ kind: 'controller-in', from: 1, body }])
   t.equal(a.got('controller-in', controllerId)[0]!.body.list.length, 20_000)
@@ -62,10 +83,18 @@ t.test('controllers talk', async t => {
 })
 
 const timeoutNow = { kind: 'timeout-now' } as const
-const entries = (offset: number, bytes: number): Partial<RaftMessage> => ({
-  kind: 'append-entries', offset, previousTerm: 1, endOffset: offset + 1, entryTerm: 1, highWatermark: 0, batches: [new Uint8Array(bytes).fill(offset)]
-}) as unknown as Partial<RaftMessage>
-const droppedFor = (broker: Broker, reason: (typeof peerDropReasons)[number]): number => broker.count(metrics.peerDropped, peerDropReasons.indexOf(reason))
+const entries = (offset: number, bytes: number): Partial<RaftMessage> =>
+  ({
+    kind: 'append-entries',
+    offset,
+    previousTerm: 1,
+    endOffset: offset + 1,
+    entryTerm: 1,
+    highWatermark: 0,
+    batches: [new Uint8Array(bytes).fill(offset)]
+  }) as unknown as Partial<RaftMessage>
+const droppedFor = (broker: Broker, reason: (typeof peerDropReasons)[number]): number =>
+  broker.count(metrics.peerDropped, peerDropReasons.indexOf(reason))
 
 t.test('links of a broker that crash come back, know groups and peers again, and messages flow', async t => {
   const [a, b] = await openPair(t)
@@ -90,7 +119,14 @@ t.test('a connection that ends is made again, as often as it ends', async t => {
   for (let i = 1; i <= 4; i++) {
     await until(() => fake.of(Purpose.bulk).length === i && a.count(metrics.peerLinks) === 2)
     const connection = fake.of(Purpose.bulk)[i - 1]!
-    t.match(connection.hello, { from: 1, to: 2, clusterId: 'cluster-1', nodeName: 'node-1', directoryId: a.member.toString().padStart(32, '0'), thread: 0 })
+    t.match(connection.hello, {
+      from: 1,
+      to: 2,
+      clusterId: 'cluster-1',
+      nodeName: 'node-1',
+      directoryId: a.member.toString().padStart(32, '0'),
+      thread: 0
+    })
     a.raft({ ...timeoutNow, to: fake.member })
     await until(() => connection.frames.length === 1)
     connection.socket.destroy()
@@ -106,11 +142,21 @@ t.test('one that does not welcome, or says something else, is tried again', asyn
   type Answer = (fake: FakeBroker, connection: FakeConnection, correlation: number) => void
   const answers: Answer[] = [
     (fake, connection, correlation) => fake.refuse(connection, correlation, 'not yet'),
-    (fake, { socket }) => { socket.write(welcomeFrame(0, { version: 2, member: fake.member })) },
-    (_, { socket }) => { socket.write(welcomeFrame(0, { version: 1, member: 99 as MemberId })) },
-    (_, { socket }) => { socket.write(beatFrame(1, 0, 5)) },
-    (_, { socket }) => { socket.end(Buffer.from([0, 0, 0, 8, 0, 0])) },
-    (_, { socket }) => { socket.write(Buffer.from([0x7f, 0xff, 0xff, 0xff])) },
+    (fake, { socket }) => {
+      socket.write(welcomeFrame(0, { version: 2, member: fake.member }))
+    },
+    (_, { socket }) => {
+      socket.write(welcomeFrame(0, { version: 1, member: 99 as MemberId }))
+    },
+    (_, { socket }) => {
+      socket.write(beatFrame(1, 0, 5))
+    },
+    (_, { socket }) => {
+      socket.end(Buffer.from([0, 0, 0, 8, 0, 0]))
+    },
+    (_, { socket }) => {
+      socket.write(Buffer.from([0x7f, 0xff, 0xff, 0xff]))
+    },
     () => {} // it says nothing
   ]
   const fakes = await Promise.all(answers.map(async (answer, i) => {
@@ -199,7 +245,10 @@ t.test('a peer that is elsewhere now is found there, one that is no peer any mor
   await until(() => a.count(metrics.peerLinks) === 2)
   a.knowAddresses(first.address)
   a.knowAddresses(second.address)
-  await until(() => first.connections.every(({ closed }) => closed) && second.connections.length === 2 && a.count(metrics.peerLinks) === 2)
+  await until(() =>
+    first.connections.every(({ closed }) => closed) && second.connections.length === 2 &&
+    a.count(metrics.peerLinks) === 2
+  )
   t.equal(first.connections.length, 2, 'an address that stays is no reason')
   a.raft({ ...timeoutNow, to: 2 as MemberId })
   await until(() => second.of(Purpose.bulk)[0]!.frames.length === 1)
@@ -212,7 +261,13 @@ t.test('a peer that is elsewhere now is found there, one that is no peer any mor
 
 t.test('groups that are removed get nothing more; a group that moved gets it at its new actor', async t => {
   const [a, b] = await openPair(t)
-  b.tell({ kind: 'raft-groups-changed', placed: [{ group: groups[1]!, actor: groupIds[2]! }], removed: [groups[0]!] } as Message)
+  b.tell(
+    {
+      kind: 'raft-groups-changed',
+      placed: [{ group: groups[1]!, actor: groupIds[2]! }],
+      removed: [groups[0]!]
+    } as Message
+  )
   a.raft({ ...timeoutNow, to: b.member }, groups[0])
   a.raft({ ...timeoutNow, to: b.member, term: 5 as Term }, groups[1])
   await until(() => b.got('raft-in').length === 1)
@@ -224,10 +279,17 @@ t.test('several threads of two brokers: every thread reaches every group', async
   const [a, b] = await openPair(t, { threads: 3 }, { threads: 2 })
   for (const [from, to, threads] of [[a, b, 3], [b, a, 2]] as const) {
     for (let thread = 0; thread < threads; thread++) {
-      for (const [i, group] of groups.entries()) from.raft({ ...timeoutNow, to: to.member, term: thread * 10 + i as Term }, group, thread)
+      for (const [i, group] of groups.entries()) {
+        from.raft({ ...timeoutNow, to: to.member, term: thread * 10 + i as Term }, group, thread)
+      }
     }
     await until(() => to.got('raft-in').length === threads * groups.length)
-    groupIds.forEach((actor, i) => t.same(to.raftOf(actor).map(({ term }) => term).toSorted((x, y) => x - y), Array.from({ length: threads }, (_, thread) => thread * 10 + i)))
+    groupIds.forEach((actor, i) =>
+      t.same(
+        to.raftOf(actor).map(({ term }) => term).toSorted((x, y) => x - y),
+        Array.from({ length: threads }, (_, thread) => thread * 10 + i)
+      )
+    )
   }
   t.same(a.got('member-status').map(({ member, up }) => [member, up]), [[2, true]], 'one thread judges')
 })

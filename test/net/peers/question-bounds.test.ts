@@ -17,14 +17,32 @@ const endClaim = { kind: 'end-claim', token: 1 }
 const extend = { kind: 'extend-job', id: 1, token: 1 }
 
 t.test('an asker has so many questions open, and each for so long', async t => {
-  const questions = new OpenQuestions({ thread: 0 as ThreadIndex, chance: seededChance(1), kinds: foreignJobKinds, send: () => true })
+  const questions = new OpenQuestions({
+    thread: 0 as ThreadIndex,
+    chance: seededChance(1),
+    kinds: foreignJobKinds,
+    send: () => true
+  })
   const kit = new ActorKit<AskPartition | PartitionAnswered>({
-    receive: (message, out, now) => message.kind === 'ask-partition' ? questions.ask(message, out, now) : questions.expire(now, out)
+    receive: (message, out, now) =>
+      message.kind === 'ask-partition' ? questions.ask(message, out, now) : questions.expire(now, out)
   })
   const ask = (correlation: number, waitMs: number): unknown[] =>
-    kit.feed({ kind: 'ask-partition', replyTo: asker, correlation, to: member, group: 'x' as RaftGroupKey, question: extend, waitMs }).toldTo(asker)
+    kit.feed({
+      kind: 'ask-partition',
+      replyTo: asker,
+      correlation,
+      to: member,
+      group: 'x' as RaftGroupKey,
+      question: extend,
+      waitMs
+    }).toldTo(asker)
   for (let i = 1; i <= openQuestionsMax; i++) t.notOk(ask(i, i === 1 ? 5 : Infinity).length > 0 && t.fail('refused'))
-  t.same(ask(openQuestionsMax + 1, 5), [{ kind: 'undeliverable', correlation: openQuestionsMax + 1, reason: 'mailbox-full' }])
+  t.same(ask(openQuestionsMax + 1, 5), [{
+    kind: 'undeliverable',
+    correlation: openQuestionsMax + 1,
+    reason: 'mailbox-full'
+  }])
   kit.now += 5
   const sweep = { kind: 'partition-answered' } as PartitionAnswered
   t.same(kit.feed(sweep).toldTo(asker), [{ kind: 'undeliverable', correlation: 1, reason: 'expired' }])
@@ -36,7 +54,11 @@ t.test('an asker has so many questions open, and each for so long', async t => {
 
 t.test('a broker remembers so many askers, those that spoke last, and so many questions', async t => {
   const answers: MemberId[] = []
-  const foreign = new ForeignQuestions({ kinds: foreignJobKinds, answer: to => answers.push(to) > 0, refused: () => {} })
+  const foreign = new ForeignQuestions({
+    kinds: foreignJobKinds,
+    answer: to => answers.push(to) > 0,
+    refused: () => {}
+  })
   const kit = new ActorKit<ForeignMessage & Message>({
     receive: (message, out) => {
       if ('life' in message) foreign.take(member, partition, message, out)

@@ -9,30 +9,39 @@ import { groupKeys } from '../../raft/messages.ts'
 t.setTimeout(600_000)
 
 /** Differ in bytes that the table's hash does not look at. */
-const collidingKeys = fc.integer({ min: 0, max: 255 }).map(byte => `00${byte.toString(16).padStart(2, '0')}${'0'.repeat(28)}-7` as RaftGroupKey)
+const collidingKeys = fc.integer({ min: 0, max: 255 }).map(byte =>
+  `00${byte.toString(16).padStart(2, '0')}${'0'.repeat(28)}-7` as RaftGroupKey
+)
 
 t.test('what a plain map says, by name and by bytes, whatever the hashes', async t => {
-  const command = fc.record({ key: fc.oneof(groupKeys, collidingKeys), actor: fc.nat({ max: 1000 }), remove: fc.boolean() })
-  fc.assert(fc.property(fc.array(command, { maxLength: 60 }), fc.nat({ max: 5 }), (commands, before) => {
-    const table = new RaftGroups()
-    const model = new Map<RaftGroupKey, number>()
-    for (const { key, actor, remove } of commands) {
-      if (remove) {
-        table.delete(key)
-        model.delete(key)
-      } else {
-        table.set(key, actor as ActorId)
-        model.set(key, actor)
+  const command = fc.record({
+    key: fc.oneof(groupKeys, collidingKeys),
+    actor: fc.nat({ max: 1000 }),
+    remove: fc.boolean()
+  })
+  fc.assert(
+    fc.property(fc.array(command, { maxLength: 60 }), fc.nat({ max: 5 }), (commands, before) => {
+      const table = new RaftGroups()
+      const model = new Map<RaftGroupKey, number>()
+      for (const { key, actor, remove } of commands) {
+        if (remove) {
+          table.delete(key)
+          model.delete(key)
+        } else {
+          table.set(key, actor as ActorId)
+          model.set(key, actor)
+        }
       }
-    }
-    t.equal(table.size, model.size)
-    t.same([...table.actors()], [...model.values()])
-    for (const { key } of commands) {
-      const bytes = Buffer.concat([Buffer.alloc(before, 1), table.bytesOf(key)])
-      t.equal(readGroupKey(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), before), key)
-      t.equal(table.actorAt(bytes, before), model.get(key))
-    }
-  }), { numRuns: 200 })
+      t.equal(table.size, model.size)
+      t.same([...table.actors()], [...model.values()])
+      for (const { key } of commands) {
+        const bytes = Buffer.concat([Buffer.alloc(before, 1), table.bytesOf(key)])
+        t.equal(readGroupKey(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), before), key)
+        t.equal(table.actorAt(bytes, before), model.get(key))
+      }
+    }),
+    { numRuns: 200 }
+  )
 })
 
 t.test('removed from the begin, the middle and the end of those of one hash', async t => {

@@ -3,12 +3,25 @@ import { once } from 'node:events'
 import net from 'node:net'
 import type { Test } from 'tap'
 import type { MemberId } from '../../../src/base/domain/ids.ts'
-import { FrameKey, type Hello, helloFrame, Purpose, readHeader, readRefused, readWelcome } from '../../../src/net/peers/frames.ts'
+import {
+  FrameKey,
+  type Hello,
+  helloFrame,
+  Purpose,
+  readHeader,
+  readRefused,
+  readWelcome
+} from '../../../src/net/peers/frames.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
 import { Writer } from '../../../src/protocol/writer.ts'
 import { type Broker, clusterId } from './peer-kit.ts'
 
-export interface RawFrame { readonly key: number, readonly version: number, readonly correlation: number, readonly body: Buffer }
+export interface RawFrame {
+  readonly key: number
+  readonly version: number
+  readonly correlation: number
+  readonly body: Buffer
+}
 
 export class RawPeer {
   readonly socket: net.Socket
@@ -48,7 +61,11 @@ export class RawPeer {
   }
 
   async until (condition: () => boolean): Promise<void> {
-    while (!condition()) await new Promise<void>(resolve => { this.#onChange = resolve })
+    while (!condition()) {
+      await new Promise<void>(resolve => {
+        this.#onChange = resolve
+      })
+    }
   }
 
   /** The next frame that was not taken yet. */
@@ -76,7 +93,16 @@ export class RawPeer {
 
 export function hello (to: Broker, changes: Partial<Hello> = {}): Hello {
   return {
-    versionMin: 1, versionMax: 1, clusterId, from: 7 as MemberId, nodeName: 'raw', directoryId: '7'.padStart(32, '0'), to: to.member, purpose: Purpose.bulk, thread: 0, ...changes
+    versionMin: 1,
+    versionMax: 1,
+    clusterId,
+    from: 7 as MemberId,
+    nodeName: 'raw',
+    directoryId: '7'.padStart(32, '0'),
+    to: to.member,
+    purpose: Purpose.bulk,
+    thread: 0,
+    ...changes
   }
 }
 

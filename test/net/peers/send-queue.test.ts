@@ -24,7 +24,9 @@ class Sink implements FrameConnection {
   destroy (): void {}
 }
 
-function setUp ({ unsentBytesMax = 1 << 20, reserveBytes = 10_000, poolBytes = 64 << 20 } = {}): { pool: FramePool, queue: SendQueue, sink: Sink, add: (size: number, fill: number) => boolean } {
+function setUp (
+  { unsentBytesMax = 1 << 20, reserveBytes = 10_000, poolBytes = 64 << 20 } = {}
+): { pool: FramePool, queue: SendQueue, sink: Sink, add: (size: number, fill: number) => boolean } {
   const pool = new FramePool(poolBytes)
   const queue = new SendQueue(pool, { unsentBytesMax, reserveBytes }, chunkBytes)
   return {
@@ -39,7 +41,8 @@ function setUp ({ unsentBytesMax = 1 << 20, reserveBytes = 10_000, poolBytes = 6
   }
 }
 
-const shape = (pieces: Uint8Array[] | undefined): string => (pieces ?? []).map(piece => `${piece.length}×${piece[0]}`).join(' ')
+const shape = (pieces: Uint8Array[] | undefined): string =>
+  (pieces ?? []).map(piece => `${piece.length}×${piece[0]}`).join(' ')
 
 t.test('frames of a turn leave as one write, in order, and the memory is used again', async t => {
   const { pool, queue, sink, add } = setUp()
@@ -66,7 +69,7 @@ t.test('what does not fit into a chunk goes behind it in its own', async t => {
   t.equal(queue.flush(sink), 370_050)
   t.equal(sink.writes.length, 1)
   t.equal(shape(sink.writes[0]), '60000×1 10000×2 300050×3')
-  t.equal(sink.writes[0]![2]!.at(-1), 4, 'a small frame fills up the rest of a large one\'s memory')
+  t.equal(sink.writes[0]![2]!.at(-1), 4, "a small frame fills up the rest of a large one's memory")
   t.ok(pool.lentBytes <= chunkBytes, 'one chunk is kept')
 })
 

@@ -17,17 +17,26 @@ class Recorder implements FrameHandler {
   takenCount = 0
   end: CloseReason | undefined
   onFrame: (frame: Buffer) => void = () => {}
-  opened (): void { this.isOpen = true }
+  opened (): void {
+    this.isOpen = true
+  }
   frame (bytes: Uint8Array, start: number, end: number): void {
     this.frames.push(Buffer.from(bytes.subarray(start, end)))
     this.onFrame(this.frames.at(-1)!)
   }
 
-  taken (): void { this.takenCount++ }
-  closed (why: CloseReason): void { this.end = why }
+  taken (): void {
+    this.takenCount++
+  }
+  closed (why: CloseReason): void {
+    this.end = why
+  }
 }
 
-async function pair (t: Test, { stalledMs = 10_000 } = {}): Promise<{ near: Recorder, far: Recorder, transport: SocketTransport, close: () => Promise<void> }> {
+async function pair (
+  t: Test,
+  { stalledMs = 10_000 } = {}
+): Promise<{ near: Recorder, far: Recorder, transport: SocketTransport, close: () => Promise<void> }> {
   const transport = new SocketTransport({ assemblyBytesMax: 64 << 20, stalledMs })
   const far = new Recorder()
   const listener = await transport.listen({ host: '127.0.0.1', port: 0, reusePort: false }, connection => {
@@ -59,7 +68,12 @@ t.test('frames both ways, in pieces of one write', async t => {
   t.ok(near.connection.write([frame(10, 1), frame(100_000, 2), Buffer.concat([frame(8, 3), frame(9, 4)])]))
   far.connection.write([frame(3_000_000, 5)])
   await until(() => far.frames.length === 4 && near.frames.length === 1)
-  t.same(far.frames.map(bytes => [bytes.length, bytes[0], bytes.at(-1)]), [[10, 1, 1], [100_000, 2, 2], [8, 3, 3], [9, 4, 4]])
+  t.same(far.frames.map(bytes => [bytes.length, bytes[0], bytes.at(-1)]), [
+    [10, 1, 1],
+    [100_000, 2, 2],
+    [8, 3, 3],
+    [9, 4, 4]
+  ])
   t.ok(near.frames[0]!.equals(Buffer.alloc(3_000_000, 5)))
   t.equal(transport.lentBytes, 0)
   near.connection.write([frame(3_000_000, 6).subarray(0, 2_000_000)])
@@ -143,7 +157,9 @@ t.test('a peer that takes nothing is given up; one that is slow is not', async t
   const stalledMs = 1000
   const transport = new SocketTransport({ assemblyBytesMax: 1 << 20, stalledMs })
   const sockets: net.Socket[] = []
-  server.on('connection', socket => { sockets.push(socket.on('error', () => {})) })
+  server.on('connection', socket => {
+    sockets.push(socket.on('error', () => {}))
+  })
   t.teardown(() => {
     for (const socket of sockets) socket.destroy()
     server.close()
@@ -155,7 +171,9 @@ t.test('a peer that takes nothing is given up; one that is slow is not', async t
     handler.connection.write([frame(40_000_000, 1)])
   }
   let read = 0
-  sockets[0]!.on('data', (chunk: Buffer) => { read += chunk.length })
+  sockets[0]!.on('data', (chunk: Buffer) => {
+    read += chunk.length
+  })
   // A little at a time, as long as the other one is judged.
   const feed = setInterval(() => {
     sockets[0]!.resume()

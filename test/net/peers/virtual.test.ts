@@ -10,21 +10,34 @@ import { type AnyMessage, Broker, controllerId, groupIds } from './peer-kit.ts'
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-interface World { readonly scheduler: VirtualScheduler, readonly network: MemoryNetwork, readonly a: Broker, readonly b: Broker }
+interface World {
+  readonly scheduler: VirtualScheduler
+  readonly network: MemoryNetwork
+  readonly a: Broker
+  readonly b: Broker
+}
 
 /** Two brokers that know each other and have had time to talk. */
-async function setUp (t: Test, { threads = 1, withheld = () => false }: { threads?: number, withheld?: MemoryNetwork['withheld'] } = {}): Promise<World> {
+async function setUp (
+  t: Test,
+  { threads = 1, withheld = () => false }: { threads?: number, withheld?: MemoryNetwork['withheld'] } = {}
+): Promise<World> {
   const scheduler = new VirtualScheduler()
   const network = new MemoryNetwork(scheduler)
   network.withheld = withheld
-  const [a, b] = await Promise.all([1, 2].map(async member => await Broker.open(t, { member, port: member, threads, scheduler, transport: network.transport(member) })))
+  const [a, b] = await Promise.all(
+    [1, 2].map(async member =>
+      await Broker.open(t, { member, port: member, threads, scheduler, transport: network.transport(member) })
+    )
+  )
   a!.know(b!)
   b!.know(a!)
   await scheduler.advance(1000)
   return { scheduler, network, a: a!, b: b! }
 }
 
-const statuses = (broker: Broker, actor = groupIds[0]!): string[] => [...broker.got('peer-status', actor), ...broker.got('member-status', actor)].map(status)
+const statuses = (broker: Broker, actor = groupIds[0]!): string[] =>
+  [...broker.got('peer-status', actor), ...broker.got('member-status', actor)].map(status)
 const status = ({ member, up }: AnyMessage): string => `${member} ${up ? 'up' : 'down'}`
 const timeoutNow = { kind: 'timeout-now' } as const
 
@@ -111,7 +124,13 @@ t.test('groups that come later are told who is down', async t => {
   network.cutOff(1, 2)
   await scheduler.advance(1000)
   a.received.length = 0
-  a.tell({ kind: 'raft-groups-changed', placed: [{ group: `${'d'.repeat(32)}-4`, actor: groupIds[1] }], removed: [] } as unknown as Message)
+  a.tell(
+    {
+      kind: 'raft-groups-changed',
+      placed: [{ group: `${'d'.repeat(32)}-4`, actor: groupIds[1] }],
+      removed: []
+    } as unknown as Message
+  )
   t.same(statuses(a, groupIds[1]!), ['2 down'])
   a.tell({ kind: 'peers-changed', peers: a.peers } as Message)
   t.same(statuses(a, controllerId), ['2 down'], 'and so is a controller that begins anew')
@@ -179,7 +198,9 @@ t.test('a connection for batches that leads nowhere is made anew, though the bea
 })
 
 t.test('an older program, which welcomes once, keeps its connections', async t => {
-  const { scheduler, network } = await setUp(t, { withheld: (side, key) => key === FrameKey.welcome && side.keys.has(key) })
+  const { scheduler, network } = await setUp(t, {
+    withheld: (side, key) => key === FrameKey.welcome && side.keys.has(key)
+  })
   const before = network.connects
   await scheduler.advance(120_000)
   t.equal(network.connects, before)
@@ -189,7 +210,9 @@ t.test('so does who is long at taking a large frame: hellos wait behind it', asy
   const { scheduler, network, a, b } = await setUp(t)
   await scheduler.advance(5000)
   const before = network.connects
-  const line = [...network.sides].find(side => isBulk(side) && side.keys.has(FrameKey.hello) && side.remote === 'memory:2')!
+  const line = [...network.sides].find(side =>
+    isBulk(side) && side.keys.has(FrameKey.hello) && side.remote === 'memory:2'
+  )!
   // The kernel takes no more than a part of it; that is for the transport to judge.
   line.write = () => false
   a.raft({ ...timeoutNow, to: b.member })

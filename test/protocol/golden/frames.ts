@@ -90,7 +90,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 9,
     correlationId: 3,
     clientId: 'c',
-    message: { topics: [{ name: 'größe' }], allowAutoTopicCreation: false, includeClusterAuthorizedOperations: true, includeTopicAuthorizedOperations: false },
+    message: {
+      topics: [{ name: 'größe' }],
+      allowAutoTopicCreation: false,
+      includeClusterAuthorizedOperations: true,
+      includeTopicAuthorizedOperations: false
+    },
     frame: frame(`
       0003 0009 00000003 0001 63 00
       02                   | one topic
@@ -103,7 +108,11 @@ export const requests: readonly GoldenRequest[] = [
     version: 12,
     correlationId: 3,
     clientId: 'c',
-    message: { topics: [{ topicId, name: null }], allowAutoTopicCreation: true, includeTopicAuthorizedOperations: true },
+    message: {
+      topics: [{ topicId, name: null }],
+      allowAutoTopicCreation: true,
+      includeTopicAuthorizedOperations: true
+    },
     frame: frame(`
       0003 000c 00000003 0001 63 00
       02
@@ -115,7 +124,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 3,
     correlationId: 4,
     clientId: 'p',
-    message: { transactionalId: 'tx', acks: -1, timeoutMs: 30000, topics: [{ name: 'orders', partitions: [{ index: 1, records }, { index: 2, records: null }] }] },
+    message: {
+      transactionalId: 'tx',
+      acks: -1,
+      timeoutMs: 30000,
+      topics: [{ name: 'orders', partitions: [{ index: 1, records }, { index: 2, records: null }] }]
+    },
     frame: frame(`
       0000 0003 00000004 0001 70
       0002 7478            | transactional id
@@ -130,7 +144,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 9,
     correlationId: 4,
     clientId: 'p',
-    message: { transactionalId: null, acks: 1, timeoutMs: 1, topics: [{ name: 'orders', partitions: [{ index: 1, records }] }] },
+    message: {
+      transactionalId: null,
+      acks: 1,
+      timeoutMs: 1,
+      topics: [{ name: 'orders', partitions: [{ index: 1, records }] }]
+    },
     frame: frame(`
       0000 0009 00000004 0001 70 00
       00 0001 00000001
@@ -143,7 +162,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 13,
     correlationId: 4,
     clientId: 'p',
-    message: { transactionalId: null, acks: 0, timeoutMs: 1, topics: [{ topicId, partitions: [{ index: 1, records }] }] },
+    message: {
+      transactionalId: null,
+      acks: 0,
+      timeoutMs: 1,
+      topics: [{ topicId, partitions: [{ index: 1, records }] }]
+    },
     frame: frame(`
       0000 000d 00000004 0001 70 00
       00 0000 00000001
@@ -156,7 +180,14 @@ export const requests: readonly GoldenRequest[] = [
     version: 4,
     correlationId: 5,
     clientId: 'f',
-    message: { replicaId: -1, maxWaitMs: 500, minBytes: 1, maxBytes: 0x3200000, isolationLevel: 1, topics: [{ name: 't', partitions: [{ index: 0, fetchOffset: 0x100000002, partitionMaxBytes: 0x100000 }] }] },
+    message: {
+      replicaId: -1,
+      maxWaitMs: 500,
+      minBytes: 1,
+      maxBytes: 0x3200000,
+      isolationLevel: 1,
+      topics: [{ name: 't', partitions: [{ index: 0, fetchOffset: 0x100000002, partitionMaxBytes: 0x100000 }] }]
+    },
     frame: frame(`
       0001 0004 00000005 0001 66
       ffffffff 000001f4 00000001 03200000 01
@@ -176,7 +207,10 @@ export const requests: readonly GoldenRequest[] = [
       isolationLevel: 0,
       sessionId: 77,
       sessionEpoch: 3,
-      topics: [{ name: 't', partitions: [{ index: 0, currentLeaderEpoch: 9, fetchOffset: 5, logStartOffset: -1, partitionMaxBytes: 16 }] }],
+      topics: [{
+        name: 't',
+        partitions: [{ index: 0, currentLeaderEpoch: 9, fetchOffset: 5, logStartOffset: -1, partitionMaxBytes: 16 }]
+      }],
       forgottenTopics: [{ name: 'u', partitions: [1, 2] }],
       rackId: 'r1'
     },
@@ -202,7 +236,18 @@ export const requests: readonly GoldenRequest[] = [
       isolationLevel: 0,
       sessionId: 0,
       sessionEpoch: -1,
-      topics: [{ topicId, partitions: [{ index: 0, currentLeaderEpoch: -1, fetchOffset: 5, lastFetchedEpoch: 4, logStartOffset: -1, partitionMaxBytes: 16, replicaDirectoryId: topicId }] }],
+      topics: [{
+        topicId,
+        partitions: [{
+          index: 0,
+          currentLeaderEpoch: -1,
+          fetchOffset: 5,
+          lastFetchedEpoch: 4,
+          logStartOffset: -1,
+          partitionMaxBytes: 16,
+          replicaDirectoryId: topicId
+        }]
+      }],
       forgottenTopics: [],
       rackId: ''
     },
@@ -233,7 +278,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 10,
     correlationId: 6,
     clientId: null,
-    message: { replicaId: -1, isolationLevel: 1, topics: [{ name: 't', partitions: [{ index: 3, currentLeaderEpoch: 2, timestamp: Number.MAX_SAFE_INTEGER }] }], timeoutMs: 9 },
+    message: {
+      replicaId: -1,
+      isolationLevel: 1,
+      topics: [{ name: 't', partitions: [{ index: 3, currentLeaderEpoch: 2, timestamp: Number.MAX_SAFE_INTEGER }] }],
+      timeoutMs: 9
+    },
     frame: frame(`
       0002 000a 00000006 ffff 00
       ffffffff 01 02 02 74 02 00000003 00000002 7fffffffffffffff 00 00
@@ -245,7 +295,13 @@ export const requests: readonly GoldenRequest[] = [
     correlationId: 7,
     clientId: 'a',
     message: {
-      topics: [{ name: 't', numPartitions: 3, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds: [1] }], configs: [{ name: 'k', value: null }] }],
+      topics: [{
+        name: 't',
+        numPartitions: 3,
+        replicationFactor: -1,
+        assignments: [{ partitionIndex: 0, brokerIds: [1] }],
+        configs: [{ name: 'k', value: null }]
+      }],
       timeoutMs: 1000,
       validateOnly: true
     },
@@ -272,7 +328,15 @@ export const requests: readonly GoldenRequest[] = [
     version: 5,
     correlationId: 9,
     clientId: 'a',
-    message: { groupId: 'g', sessionTimeoutMs: 10, rebalanceTimeoutMs: 20, memberId: '', groupInstanceId: null, protocolType: 'consumer', protocols: [{ name: 'range', metadata: Uint8Array.of(1, 2) }] },
+    message: {
+      groupId: 'g',
+      sessionTimeoutMs: 10,
+      rebalanceTimeoutMs: 20,
+      memberId: '',
+      groupInstanceId: null,
+      protocolType: 'consumer',
+      protocols: [{ name: 'range', metadata: Uint8Array.of(1, 2) }]
+    },
     frame: frame(`
       000b 0005 00000009 0001 61
       0001 67 0000000a 00000014 0000 ffff 0008 636f6e73756d6572
@@ -283,7 +347,10 @@ export const requests: readonly GoldenRequest[] = [
     version: 8,
     correlationId: 10,
     clientId: 'a',
-    message: { groups: [{ groupId: 'g', topics: null }, { groupId: 'h', topics: [{ name: 't', partitionIndexes: [0, 1] }] }], requireStable: true },
+    message: {
+      groups: [{ groupId: 'g', topics: null }, { groupId: 'h', topics: [{ name: 't', partitionIndexes: [0, 1] }] }],
+      requireStable: true
+    },
     frame: frame(`
       0009 0008 0000000a 0001 61 00
       03
@@ -340,7 +407,10 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 13,
     clientId: 'a',
-    message: { timeoutMs: 1000, topics: [{ name: 't', partitions: [{ index: 0, replicas: [3, 1] }, { index: 1, replicas: null }] }] },
+    message: {
+      timeoutMs: 1000,
+      topics: [{ name: 't', partitions: [{ index: 0, replicas: [3, 1] }, { index: 1, replicas: null }] }]
+    },
     frame: frame(`
       002d 0000 0000000d 0001 61 00
       000003e8
@@ -485,7 +555,16 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 24,
     clientId: 'a',
-    message: { topics: [{ name: '', topicId, partitions: [{ index: 3, messages: [{ offset: 7, ownId: null, dueMs: 9 }, { offset: -1, ownId: 'o', dueMs: 10 }] }] }] },
+    message: {
+      topics: [{
+        name: '',
+        topicId,
+        partitions: [{
+          index: 3,
+          messages: [{ offset: 7, ownId: null, dueMs: 9 }, { offset: -1, ownId: 'o', dueMs: 10 }]
+        }]
+      }]
+    },
     frame: frame(`
       272d 0000 00000018 0001 61 00
       02 01 00112233445566778899aabbccddeeff 02 00000003
@@ -498,7 +577,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 25,
     clientId: 'a',
-    message: { fromMs: 1, untilMs: -1, limit: 100, topics: [{ name: 't', topicId: zero, partitions: [{ index: 3, afterOffset: 8 }] }] },
+    message: {
+      fromMs: 1,
+      untilMs: -1,
+      limit: 100,
+      topics: [{ name: 't', topicId: zero, partitions: [{ index: 3, afterOffset: 8 }] }]
+    },
     frame: frame(`
       272e 0000 00000019 0001 61 00
       0000000000000001 ffffffffffffffff 00000064
@@ -509,7 +593,12 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 26,
     clientId: 'a',
-    message: { groupId: 'g', maxWaitMs: 5, limit: 100, topics: [{ name: 't', topicId: zero, partitions: [{ index: 3 }] }] },
+    message: {
+      groupId: 'g',
+      maxWaitMs: 5,
+      limit: 100,
+      topics: [{ name: 't', topicId: zero, partitions: [{ index: 3 }] }]
+    },
     frame: frame(`
       2725 0000 0000001a 0001 61 00
       02 67 00000005 00000064
@@ -520,7 +609,11 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 27,
     clientId: 'a',
-    message: { inDoubtOnly: true, limit: 100, topics: [{ name: 't', topicId: zero, partitions: [{ index: 3, afterOffset: 8 }] }] },
+    message: {
+      inDoubtOnly: true,
+      limit: 100,
+      topics: [{ name: 't', topicId: zero, partitions: [{ index: 3, afterOffset: 8 }] }]
+    },
     frame: frame(`
       2731 0000 0000001b 0001 61 00
       01 00000064
@@ -603,7 +696,15 @@ export const requests: readonly GoldenRequest[] = [
     version: 5,
     correlationId: 33,
     clientId: 'a',
-    message: { transactions: [{ transactionalId: 'tx', producerId: 7, producerEpoch: 1, verifyOnly: true, topics: [{ name: 't', partitions: [3] }] }] },
+    message: {
+      transactions: [{
+        transactionalId: 'tx',
+        producerId: 7,
+        producerEpoch: 1,
+        verifyOnly: true,
+        topics: [{ name: 't', partitions: [3] }]
+      }]
+    },
     frame: frame(`
       0018 0005 00000021 0001 61 00
       02 03 7478 0000000000000007 0001 01
@@ -655,7 +756,15 @@ export const requests: readonly GoldenRequest[] = [
     version: 1,
     correlationId: 36,
     clientId: 'a',
-    message: { markers: [{ producerId: 7, producerEpoch: 1, committed: false, topics: [{ name: 't', partitionIndexes: [3] }], coordinatorEpoch: 5 }] },
+    message: {
+      markers: [{
+        producerId: 7,
+        producerEpoch: 1,
+        committed: false,
+        topics: [{ name: 't', partitionIndexes: [3] }],
+        coordinatorEpoch: 5
+      }]
+    },
     frame: frame(`
       001b 0001 00000024 0001 61 00
       02 0000000000000007 0001 00
@@ -667,7 +776,16 @@ export const requests: readonly GoldenRequest[] = [
     version: 2,
     correlationId: 36,
     clientId: 'a',
-    message: { markers: [{ producerId: 7, producerEpoch: 1, committed: true, topics: [], coordinatorEpoch: 5, transactionVersion: 2 }] },
+    message: {
+      markers: [{
+        producerId: 7,
+        producerEpoch: 1,
+        committed: true,
+        topics: [],
+        coordinatorEpoch: 5,
+        transactionVersion: 2
+      }]
+    },
     frame: frame(`
       001b 0002 00000024 0001 61 00
       02 0000000000000007 0001 01 01 00000005 02 00 00`)
@@ -677,7 +795,13 @@ export const requests: readonly GoldenRequest[] = [
     version: 0,
     correlationId: 37,
     clientId: 'a',
-    message: { transactionalId: 'tx', groupId: 'g', producerId: 7, producerEpoch: 1, topics: [{ name: 't', partitions: [{ index: 3, committedOffset: 42, committedMetadata: null }] }] },
+    message: {
+      transactionalId: 'tx',
+      groupId: 'g',
+      producerId: 7,
+      producerEpoch: 1,
+      topics: [{ name: 't', partitions: [{ index: 3, committedOffset: 42, committedMetadata: null }] }]
+    },
     frame: frame(`
       001c 0000 00000025 0001 61
       0002 7478 0001 67 0000000000000007 0001
@@ -696,7 +820,10 @@ export const requests: readonly GoldenRequest[] = [
       generationIdOrMemberEpoch: 9,
       memberId: 'm',
       groupInstanceId: 'i',
-      topics: [{ name: 't', partitions: [{ index: 3, committedOffset: 42, committedLeaderEpoch: 6, committedMetadata: 'x' }] }]
+      topics: [{
+        name: 't',
+        partitions: [{ index: 3, committedOffset: 42, committedLeaderEpoch: 6, committedMetadata: 'x' }]
+      }]
     },
     frame: frame(`
       001c 0005 00000025 0001 61 00
@@ -762,7 +889,12 @@ export const responses: readonly GoldenResponse[] = [
     message: {
       brokers: [{ nodeId: 1, host: 'h', port: 9092, rack: null }],
       controllerId: 1,
-      topics: [{ errorCode: 0, name: 't', isInternal: false, partitions: [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }] }]
+      topics: [{
+        errorCode: 0,
+        name: 't',
+        isInternal: false,
+        partitions: [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }]
+      }]
     },
     frame: frame(`
       00000002
@@ -785,7 +917,15 @@ export const responses: readonly GoldenResponse[] = [
         name: null,
         topicId,
         isInternal: false,
-        partitions: [{ errorCode: 0, index: 0, leaderId: 1, leaderEpoch: 6, replicaNodes: [1], isrNodes: [1], offlineReplicas: [] }],
+        partitions: [{
+          errorCode: 0,
+          index: 0,
+          leaderId: 1,
+          leaderEpoch: 6,
+          replicaNodes: [1],
+          isrNodes: [1],
+          offlineReplicas: []
+        }],
         topicAuthorizedOperations: -0x80000000
       }],
       errorCode: 0
@@ -803,7 +943,10 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.produce,
     version: 3,
     correlationId: 4,
-    message: { topics: [{ name: 'orders', partitions: [{ index: 1, errorCode: 0, baseOffset: 42, logAppendTimeMs: -1 }] }], throttleTimeMs: 0 },
+    message: {
+      topics: [{ name: 'orders', partitions: [{ index: 1, errorCode: 0, baseOffset: 42, logAppendTimeMs: -1 }] }],
+      throttleTimeMs: 0
+    },
     frame: frame(`
       00000004
       00000001 0006 6f7264657273
@@ -848,7 +991,17 @@ export const responses: readonly GoldenResponse[] = [
     correlationId: 5,
     message: {
       throttleTimeMs: 0,
-      topics: [{ name: 't', partitions: [{ index: 0, errorCode: 0, highWatermark: 10, lastStableOffset: 9, abortedTransactions: [{ producerId: 4, firstOffset: 2 }], records }] }]
+      topics: [{
+        name: 't',
+        partitions: [{
+          index: 0,
+          errorCode: 0,
+          highWatermark: 10,
+          lastStableOffset: 9,
+          abortedTransactions: [{ producerId: 4, firstOffset: 2 }],
+          records
+        }]
+      }]
     },
     frame: frame(`
       00000005 00000000
@@ -895,7 +1048,10 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.listOffsets,
     version: 6,
     correlationId: 6,
-    message: { throttleTimeMs: 0, topics: [{ name: 't', partitions: [{ index: 3, errorCode: 0, timestamp: -1, offset: 12, leaderEpoch: 1 }] }] },
+    message: {
+      throttleTimeMs: 0,
+      topics: [{ name: 't', partitions: [{ index: 3, errorCode: 0, timestamp: -1, offset: 12, leaderEpoch: 1 }] }]
+    },
     frame: frame(`
       00000006 00 00000000
       02 02 74 02 00000003 0000 ffffffffffffffff 000000000000000c 00000001 00 00 00`)
@@ -904,7 +1060,14 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.joinGroup,
     version: 0,
     correlationId: 9,
-    message: { errorCode: 0, generationId: 1, protocolName: 'range', leader: 'm', memberId: 'm', members: [{ memberId: 'm', metadata: Uint8Array.of(1, 2) }] },
+    message: {
+      errorCode: 0,
+      generationId: 1,
+      protocolName: 'range',
+      leader: 'm',
+      memberId: 'm',
+      members: [{ memberId: 'm', metadata: Uint8Array.of(1, 2) }]
+    },
     frame: frame(`
       00000009 0000 00000001 0005 72616e6765 0001 6d 0001 6d
       00000001 0001 6d 00000002 0102`)
@@ -930,7 +1093,10 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.electLeaders,
     version: 0,
     correlationId: 12,
-    message: { throttleTimeMs: 0, topics: [{ name: 't', partitions: [{ index: 7, errorCode: 84, errorMessage: null }] }] },
+    message: {
+      throttleTimeMs: 0,
+      topics: [{ name: 't', partitions: [{ index: 7, errorCode: 84, errorMessage: null }] }]
+    },
     frame: frame(`
       0000000c 00000000
       00000001 0001 74 00000001 00000007 0054 ffff`)
@@ -939,7 +1105,11 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.electLeaders,
     version: 2,
     correlationId: 12,
-    message: { throttleTimeMs: 0, errorCode: 41, topics: [{ name: 't', partitions: [{ index: 7, errorCode: 80, errorMessage: 'no' }] }] },
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 41,
+      topics: [{ name: 't', partitions: [{ index: 7, errorCode: 80, errorMessage: 'no' }] }]
+    },
     frame: frame(`
       0000000c 00 00000000 0029
       02 02 74 02 00000007 0050 03 6e6f 00 00 00`)
@@ -1015,7 +1185,13 @@ export const responses: readonly GoldenResponse[] = [
           leaderEpoch: 4,
           highWatermark: 9,
           currentVoters: [],
-          observers: [{ replicaId: 2, replicaDirectoryId: topicId, logEndOffset: -1, lastFetchTimestamp: -1, lastCaughtUpTimestamp: -1 }]
+          observers: [{
+            replicaId: 2,
+            replicaDirectoryId: topicId,
+            logEndOffset: -1,
+            lastFetchTimestamp: -1,
+            lastCaughtUpTimestamp: -1
+          }]
         }]
       }],
       nodes: [{ nodeId: 1, listeners: [{ name: 'c', host: 'h', port: 40000 }] }]
@@ -1033,7 +1209,12 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.updateFeatures,
     version: 1,
     correlationId: 16,
-    message: { throttleTimeMs: 0, errorCode: 0, errorMessage: null, results: [{ name: 'f', errorCode: 95, errorMessage: 'no' }] },
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      errorMessage: null,
+      results: [{ name: 'f', errorCode: 95, errorMessage: 'no' }]
+    },
     frame: frame(`
       00000010 00 00000000 0000 00
       02 02 66 005f 03 6e6f 00 00`)
@@ -1082,7 +1263,21 @@ export const responses: readonly GoldenResponse[] = [
       voters: [{ memberId: 7, nodeId: 1, directoryId: topicId, endOffset: 10, silentMs: 0 }],
       observers: [],
       brokers: [{
-        nodeId: 1, memberId: 7, name: 'b', host: 'h', port: 9092, raftHost: 'r', raftPort: 9093, rack: null, fenced: false, draining: true, leaving: false, replicas: 6, leaders: 2, behind: 0, silentMs: -1
+        nodeId: 1,
+        memberId: 7,
+        name: 'b',
+        host: 'h',
+        port: 9092,
+        raftHost: 'r',
+        raftPort: 9093,
+        rack: null,
+        fenced: false,
+        draining: true,
+        leaving: false,
+        replicas: 6,
+        leaders: 2,
+        behind: 0,
+        silentMs: -1
       }]
     },
     frame: frame(`
@@ -1124,7 +1319,14 @@ export const responses: readonly GoldenResponse[] = [
           index: 3,
           errorCode: 0,
           errorMessage: null,
-          activeProducers: [{ producerId: 7, producerEpoch: 1, lastSequence: 9, lastTimestamp: 10, coordinatorEpoch: -1, currentTxnStartOffset: -1 }]
+          activeProducers: [{
+            producerId: 7,
+            producerEpoch: 1,
+            lastSequence: 9,
+            lastTimestamp: 10,
+            coordinatorEpoch: -1,
+            currentTxnStartOffset: -1
+          }]
         }]
       }]
     },
@@ -1159,7 +1361,14 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.delayedProduce,
     version: 0,
     correlationId: 23,
-    message: { throttleTimeMs: 0, topics: [{ name: 't', topicId: zero, partitions: [{ index: 3, errorCode: 87, errorMessage: 'no', badRecord: 2, baseOffset: -1 }] }] },
+    message: {
+      throttleTimeMs: 0,
+      topics: [{
+        name: 't',
+        topicId: zero,
+        partitions: [{ index: 3, errorCode: 87, errorMessage: 'no', badRecord: 2, baseOffset: -1 }]
+      }]
+    },
     frame: frame(`
       00000017 00 00000000
       02 02 74 00000000000000000000000000000000
@@ -1174,7 +1383,21 @@ export const responses: readonly GoldenResponse[] = [
       topics: [{
         name: '',
         topicId,
-        partitions: [{ index: 3, errorCode: 0, errorMessage: null, messages: [{ errorCode: 0, offset: 7, ownId: 'o', state: 1, dueMs: 9, attempts: 2, bytes: 12, deliveredOffset: -1 }] }]
+        partitions: [{
+          index: 3,
+          errorCode: 0,
+          errorMessage: null,
+          messages: [{
+            errorCode: 0,
+            offset: 7,
+            ownId: 'o',
+            state: 1,
+            dueMs: 9,
+            attempts: 2,
+            bytes: 12,
+            deliveredOffset: -1
+          }]
+        }]
       }]
     },
     frame: frame(`
@@ -1193,7 +1416,18 @@ export const responses: readonly GoldenResponse[] = [
       topics: [{
         name: 't',
         topicId: zero,
-        partitions: [{ index: 3, errorCode: 0, errorMessage: null, pending: 1, pendingBytes: 2, delivered: 3, cancelled: 4, failed: 5, nextDueMs: 6, messages: [] }]
+        partitions: [{
+          index: 3,
+          errorCode: 0,
+          errorMessage: null,
+          pending: 1,
+          pendingBytes: 2,
+          delivered: 3,
+          cancelled: 4,
+          failed: 5,
+          nextDueMs: 6,
+          messages: []
+        }]
       }]
     },
     frame: frame(`
@@ -1216,7 +1450,16 @@ export const responses: readonly GoldenResponse[] = [
           index: 3,
           errorCode: 0,
           errorMessage: null,
-          messages: [{ errorCode: 0, offset: 7, ownId: 'g/1', state: 2, dueMs: 9, attempts: 2, bytes: 12, deliveredOffset: -1 }],
+          messages: [{
+            errorCode: 0,
+            offset: 7,
+            ownId: 'g/1',
+            state: 2,
+            dueMs: 9,
+            attempts: 2,
+            bytes: 12,
+            deliveredOffset: -1
+          }],
           records
         }]
       }]
@@ -1232,7 +1475,14 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.halfState,
     version: 0,
     correlationId: 27,
-    message: { throttleTimeMs: 0, topics: [{ name: 't', topicId: zero, partitions: [{ index: 3, errorCode: 0, errorMessage: null, prepared: 1, inDoubt: 2, messages: [] }] }] },
+    message: {
+      throttleTimeMs: 0,
+      topics: [{
+        name: 't',
+        topicId: zero,
+        partitions: [{ index: 3, errorCode: 0, errorMessage: null, prepared: 1, inDoubt: 2, messages: [] }]
+      }]
+    },
     frame: frame(`
       0000001b 00 00000000
       02 02 74 00000000000000000000000000000000
@@ -1251,7 +1501,12 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.jobReserve,
     version: 0,
     correlationId: 29,
-    message: { throttleTimeMs: 0, errorCode: 0, errorMessage: null, jobs: [{ id: 7, tube: 't', priority: 1, ttrMs: 60, attempts: 2, body: records }] },
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      errorMessage: null,
+      jobs: [{ id: 7, tube: 't', priority: 1, ttrMs: 60, attempts: 2, body: records }]
+    },
     frame: frame(`
       0000001d 00 00000000 0000 00
       02 0000000000000007 02 74 0000000000000001 000000000000003c 00000002 05 deadbeef 00 00`)
@@ -1260,7 +1515,12 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.jobFinish,
     version: 0,
     correlationId: 30,
-    message: { throttleTimeMs: 0, errorCode: 0, errorMessage: null, jobs: [{ errorCode: 0, isDone: true, isRepeated: true }, { errorCode: 6, isDone: false, isRepeated: false }] },
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      errorMessage: null,
+      jobs: [{ errorCode: 0, isDone: true, isRepeated: true }, { errorCode: 6, isDone: false, isRepeated: false }]
+    },
     frame: frame(`
       0000001e 00 00000000 0000 00
       03 0000 01 01 00 0006 00 00 00 00`)
@@ -1274,7 +1534,21 @@ export const responses: readonly GoldenResponse[] = [
       errorCode: 0,
       errorMessage: null,
       jobs: [{
-        id: 7, tube: 't', priority: 1, ttrMs: 60, attempts: 2, state: 3, createdMs: 3, delayMs: 4, remainingMs: 5, reserves: 3, timeouts: 6, releases: 7, buries: 8, kicks: 9, body: records
+        id: 7,
+        tube: 't',
+        priority: 1,
+        ttrMs: 60,
+        attempts: 2,
+        state: 3,
+        createdMs: 3,
+        delayMs: 4,
+        remainingMs: 5,
+        reserves: 3,
+        timeouts: 6,
+        releases: 7,
+        buries: 8,
+        kicks: 9,
+        body: records
       }]
     },
     frame: frame(`
@@ -1292,7 +1566,22 @@ export const responses: readonly GoldenResponse[] = [
       errorMessage: null,
       kicked: 2,
       tubes: [{
-        name: 't', urgent: 1, ready: 2, delayed: 3, reserved: 4, buried: 5, oldestReadyMs: 15, waiting: 6, using: 7, watching: 8, put: 9, deleted: 10, timeouts: 11, pauses: 12, pauseMs: 13, pauseLeftMs: 14
+        name: 't',
+        urgent: 1,
+        ready: 2,
+        delayed: 3,
+        reserved: 4,
+        buried: 5,
+        oldestReadyMs: 15,
+        waiting: 6,
+        using: 7,
+        watching: 8,
+        put: 9,
+        deleted: 10,
+        timeouts: 11,
+        pauses: 12,
+        pauseMs: 13,
+        pauseLeftMs: 14
       }],
       omitted: 1
     },
@@ -1306,7 +1595,10 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.addPartitionsToTxn,
     version: 1,
     correlationId: 33,
-    message: { throttleTimeMs: 0, topics: [{ name: 't', partitions: [{ index: 3, errorCode: 3 }, { index: 4, errorCode: 55 }] }] },
+    message: {
+      throttleTimeMs: 0,
+      topics: [{ name: 't', partitions: [{ index: 3, errorCode: 3 }, { index: 4, errorCode: 55 }] }]
+    },
     frame: frame(`
       00000021 00000000
       00000001 0001 74 00000002 00000003 0003 00000004 0037`)
@@ -1315,7 +1607,11 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.addPartitionsToTxn,
     version: 4,
     correlationId: 33,
-    message: { throttleTimeMs: 0, errorCode: 0, transactions: [{ transactionalId: 'tx', topics: [{ name: 't', partitions: [{ index: 3, errorCode: 48 }] }] }] },
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      transactions: [{ transactionalId: 'tx', topics: [{ name: 't', partitions: [{ index: 3, errorCode: 48 }] }] }]
+    },
     frame: frame(`
       00000021 00 00000000 0000
       02 03 7478
@@ -1370,7 +1666,16 @@ export const responses: readonly GoldenResponse[] = [
     correlationId: 38,
     message: {
       throttleTimeMs: 0,
-      transactions: [{ errorCode: 0, transactionalId: 'tx', state: 'Ongoing', timeoutMs: 60000, startTimeMs: 9, producerId: 7, producerEpoch: 1, topics: [{ name: 't', partitions: [3] }] }]
+      transactions: [{
+        errorCode: 0,
+        transactionalId: 'tx',
+        state: 'Ongoing',
+        timeoutMs: 60000,
+        startTimeMs: 9,
+        producerId: 7,
+        producerEpoch: 1,
+        topics: [{ name: 't', partitions: [3] }]
+      }]
     },
     frame: frame(`
       00000026 00 00000000
@@ -1382,7 +1687,12 @@ export const responses: readonly GoldenResponse[] = [
     api: apis.listTransactions,
     version: 0,
     correlationId: 39,
-    message: { throttleTimeMs: 0, errorCode: 0, unknownStates: ['x'], transactions: [{ transactionalId: 'tx', producerId: 7, state: 'Empty' }] },
+    message: {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      unknownStates: ['x'],
+      transactions: [{ transactionalId: 'tx', producerId: 7, state: 'Empty' }]
+    },
     frame: frame(`
       00000027 00 00000000 0000
       02 02 78

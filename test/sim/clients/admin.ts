@@ -28,8 +28,14 @@ export class Admin {
   /** `done` is called when the cluster works at this feature level. Before that, members of groups and their coordinator are in memory. */
   awaitLevel (level: number, done: () => void): void {
     const client = this.#client
-    client.call(client.anyServer(), apiVersions, apiVersionsVersion, { clientSoftwareName: client.name, clientSoftwareVersion: '1' }, response => {
-      const isThere = response?.finalizedFeatures.some(({ name, maxVersionLevel }) => name === levelFeature && maxVersionLevel >= level) === true
+    client.call(client.anyServer(), apiVersions, apiVersionsVersion, {
+      clientSoftwareName: client.name,
+      clientSoftwareVersion: '1'
+    }, response => {
+      const isThere =
+        response?.finalizedFeatures.some(({ name, maxVersionLevel }) =>
+          name === levelFeature && maxVersionLevel >= level
+        ) === true
       client.later(retryMs, isThere ? done : () => this.awaitLevel(level, done))
     })
   }
@@ -37,7 +43,10 @@ export class Admin {
   /** `done` is called when the topic is there. */
   createTopic ({ partitions, replicas, configs }: TopicWish, done: () => void): void {
     const client = this.#client
-    const request = { topics: [{ name: client.topic, numPartitions: partitions, replicationFactor: replicas, configs }], timeoutMs: 2000 }
+    const request = {
+      topics: [{ name: client.topic, numPartitions: partitions, replicationFactor: replicas, configs }],
+      timeoutMs: 2000
+    }
     client.call(client.anyServer(), createTopics, createVersion, request, response => {
       const errorCode = response?.topics[0]?.errorCode
       this.#ledger.count(errorCode === undefined ? 'unknown' : errorCode === ErrorCode.NONE ? 'ok' : 'failed')

@@ -40,12 +40,27 @@ const bytesMax = 2048
 const commitMs = 8000
 
 /** Asks a group where it has come to. `done` is told nothing if it did not say for all of these partitions. */
-export function fetchOffsets (coordinator: Coordinator, client: SimClient, groupId: string, partitionIndexes: readonly number[], done: (offsets: Map<number, number> | undefined) => void): void {
+export function fetchOffsets (
+  coordinator: Coordinator,
+  client: SimClient,
+  groupId: string,
+  partitionIndexes: readonly number[],
+  done: (offsets: Map<number, number> | undefined) => void
+): void {
   const request = { requireStable: true, groups: [{ groupId, topics: [{ name: client.topic, partitionIndexes }] }] }
   coordinator.ask(offsetFetch, offsetFetchVersion, () => request, ({ groups }) => groups[0]!.errorCode, response => {
     const answer = response?.groups[0]
     const rows = answer?.errorCode === ErrorCode.NONE ? answer.topics[0]!.partitions : []
-    client.world.note('fetched', 0, () => `${client.name}: ${rows.map(({ index, committedOffset, errorCode }) => `${index} ${errorCode === 0 ? committedOffset : `error ${errorCode}`}`).join(', ')} of ${groupId}`)
+    client.world.note(
+      'fetched',
+      0,
+      () =>
+        `${client.name}: ${
+          rows.map(({ index, committedOffset, errorCode }) =>
+            `${index} ${errorCode === 0 ? committedOffset : `error ${errorCode}`}`
+          ).join(', ')
+        } of ${groupId}`
+    )
     const isKnown = rows.length > 0 && rows.every(({ errorCode }) => errorCode === ErrorCode.NONE)
     done(isKnown ? new Map(rows.map(({ index, committedOffset }) => [index, Math.max(0, committedOffset)])) : undefined)
   })
@@ -66,7 +81,9 @@ export class ChainInput {
     options.member.start()
   }
 
-  get group (): string { return this.#options.member.group }
+  get group (): string {
+    return this.#options.member.group
+  }
 
   /** Its process is gone. */
   close (): void {
@@ -103,25 +120,61 @@ export class ChainInput {
     const [partition, from] = [...positions][client.below(positions.size)]!
     const leader = client.leaderOf(partition)
     if (leader === undefined) return client.refresh(() => done(undefined))
-    const request = { maxWaitMs: 0, minBytes: 0, maxBytes: bytesMax, isolationLevel, topics: [{ name: client.topic, partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax }] }] }
+    const request = {
+      maxWaitMs: 0,
+      minBytes: 0,
+      maxBytes: bytesMax,
+      isolationLevel,
+      topics: [{
+        name: client.topic,
+        partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax }]
+      }]
+    }
     client.call(leader, fetch, fetchVersion, request, response => {
       const answer = response?.topics[0]?.partitions[0]
       if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(() => done(undefined))
       const { values, next } = readBatches(client, partition, from, answer, onBatch)
-      done(next === from ? undefined : { partition, values: values.filter(value => !committed.isCopy(value)), nextOffset: next, standing })
+      done(
+        next === from
+          ? undefined
+          : { partition, values: values.filter(value => !committed.isCopy(value)), nextOffset: next, standing }
+      )
     })
   }
 
   /** Makes the next offset a part of a transaction. `done` is told what the group's coordinator said. */
-  commit ({ partition, nextOffset, standing }: Input, version: number, producer: Pick<RequestToWrite<typeof txnOffsetCommit>, 'transactionalId' | 'producerId' | 'producerEpoch'>, done: (errorCode: number | undefined) => void): void {
+  commit (
+    { partition, nextOffset, standing }: Input,
+    version: number,
+    producer: Pick<RequestToWrite<typeof txnOffsetCommit>, 'transactionalId' | 'producerId' | 'producerEpoch'>,
+    done: (errorCode: number | undefined) => void
+  ): void {
     const client = this.#client
     const { generation: generationIdOrMemberEpoch, memberId } = standing
-    const topics = [{ name: client.topic, partitions: [{ index: partition, committedOffset: nextOffset, committedMetadata: '' }] }]
-    const errorOf = ({ topics }: NonNullable<Answer<typeof txnOffsetCommit>>): number => topics[0]!.partitions[0]!.errorCode
-    this.#coordinator.ask(txnOffsetCommit, version, () => ({ ...producer, groupId: this.group, generationIdOrMemberEpoch, memberId, topics }), errorOf, response => {
-      const errorCode = response === undefined ? undefined : errorOf(response)
-      client.world.note('offsets', 0, () => `${client.name}: ${nextOffset} of partition ${partition} in generation ${generationIdOrMemberEpoch}: ${errorCode ?? 'no answer'}`)
-      done(errorCode)
-    }, commitMs)
+    const topics = [{
+      name: client.topic,
+      partitions: [{ index: partition, committedOffset: nextOffset, committedMetadata: '' }]
+    }]
+    const errorOf = ({ topics }: NonNullable<Answer<typeof txnOffsetCommit>>): number =>
+      topics[0]!.partitions[0]!.errorCode
+    this.#coordinator.ask(
+      txnOffsetCommit,
+      version,
+      () => ({ ...producer, groupId: this.group, generationIdOrMemberEpoch, memberId, topics }),
+      errorOf,
+      response => {
+        const errorCode = response === undefined ? undefined : errorOf(response)
+        client.world.note(
+          'offsets',
+          0,
+          () =>
+            `${client.name}: ${nextOffset} of partition ${partition} in generation ${generationIdOrMemberEpoch}: ${
+              errorCode ?? 'no answer'
+            }`
+        )
+        done(errorCode)
+      },
+      commitMs
+    )
   }
 }

@@ -38,7 +38,9 @@ export class CommittedLedger extends Ledger {
     return transaction
   }
 
-  isCopy (value: number): boolean { return this.copies.has(value) }
+  isCopy (value: number): boolean {
+    return this.copies.has(value)
+  }
 
   /** Its producer was told, or cannot commit it any more. */
   decide (transaction: Transaction, isCommit: boolean): void {
@@ -65,7 +67,9 @@ export class CommittedLedger extends Ledger {
     if (parts.length > 0) return this.#world.violate('AllOrNothing', parts.join('\n'))
     for (const send of sends) history.sends.push({ ...send, outcome: this.#outcomeOf(send) })
     const { anomalies } = check(history, { finished: true })
-    if (!anomalies.isEmpty) this.#world.violate('AllOrNothing', `of what readers of committed messages saw\n${anomalies}`)
+    if (!anomalies.isEmpty) {
+      this.#world.violate('AllOrNothing', `of what readers of committed messages saw\n${anomalies}`)
+    }
   }
 
   /**
@@ -74,15 +78,28 @@ export class CommittedLedger extends Ledger {
    */
   checkChain (ends: ReadonlyMap<number, number>): void {
     const { keys } = this.#options
-    const seen = this.history.reads.flatMap(read => 'values' in read && this.history.lastReaders.has(read.process) ? read.values.map((value, i) => ({ value, offset: read.offsets[i]!, partition: keys.indexOf(read.key) })) : [])
+    const seen = this.history.reads.flatMap(read =>
+      'values' in read && this.history.lastReaders.has(read.process)
+        ? read.values.map((value, i) => ({ value, offset: read.offsets[i]!, partition: keys.indexOf(read.key) }))
+        : []
+    )
     const copies = Map.groupBy(seen.filter(({ value }) => this.isCopy(value)), ({ value }) => this.copies.get(value)!)
     for (const { value, offset, partition } of seen) {
       if (this.isCopy(value)) continue
       const due = offset < ends.get(partition)! ? 1 : 0
       const found = copies.get(value) ?? []
       if (found.length === due) continue
-      const places = found.map(({ value, offset, partition }) => `${nameOf(value)} at offset ${offset} of partition ${partition}`)
-      return this.#world.violate('ExactlyOnceChain', `${nameOf(value)} at offset ${offset} of partition ${partition} has ${found.length} copies where ${due} is right: ${places.join(', ')}`)
+      const places = found.map(({ value, offset, partition }) =>
+        `${nameOf(value)} at offset ${offset} of partition ${partition}`
+      )
+      return this.#world.violate(
+        'ExactlyOnceChain',
+        `${
+          nameOf(value)
+        } at offset ${offset} of partition ${partition} has ${found.length} copies where ${due} is right: ${
+          places.join(', ')
+        }`
+      )
     }
   }
 
@@ -100,7 +117,15 @@ export class CommittedLedger extends Ledger {
       if (transaction === undefined) return []
       const missing = own.filter(({ first }) => !seen.has(valueOf(number, first)))
       if (missing.length === 0 || missing.length === own.length) return []
-      return [`transaction ${number} of ${transaction.who}, ${transaction.fate}: ${own.length - missing.length} batches can be read, and not ${missing.map(({ first, key, offset }) => `${number}:${first} at offset ${offset} of ${this.#options.all.keys[key]}`).join(', ')}`]
+      return [
+        `transaction ${number} of ${transaction.who}, ${transaction.fate}: ${
+          own.length - missing.length
+        } batches can be read, and not ${
+          missing.map(({ first, key, offset }) =>
+            `${number}:${first} at offset ${offset} of ${this.#options.all.keys[key]}`
+          ).join(', ')
+        }`
+      ]
     })
   }
 }

@@ -60,7 +60,12 @@ export class Consumer {
 
   #assign (partition: number, from: number): void {
     this.#positions[partition] = from
-    this.#options.ledger.assign({ process: this.#process, key: this.#options.keys[partition]!, start: this.#client.world.nowMs, from })
+    this.#options.ledger.assign({
+      process: this.#process,
+      key: this.#options.keys[partition]!,
+      start: this.#client.world.nowMs,
+      from
+    })
   }
 
   #next (): void {
@@ -69,7 +74,9 @@ export class Consumer {
     const client = this.#client
     const partition = partitions[client.below(partitions.length)]!
     const chance = client.chance.next()
-    const again = (): void => { client.later(pauseMs * 2 * client.chance.next(), () => this.#next()) }
+    const again = (): void => {
+      client.later(pauseMs * 2 * client.chance.next(), () => this.#next())
+    }
     if (chance < 0.02) this.#assign(partition, client.below(this.#positions[partition]! + 1))
     const server = this.#serverOf(partition)
     if (server === undefined) return client.refresh(again)
@@ -80,7 +87,9 @@ export class Consumer {
   #serverOf (partition: number): Server | undefined {
     const client = this.#client
     const replicas = client.replicasOf(partition)
-    if (this.#options.followers && replicas.length > 0 && client.chance.next() < 0.3) return replicas[client.below(replicas.length)]
+    if (this.#options.followers && replicas.length > 0 && client.chance.next() < 0.3) {
+      return replicas[client.below(replicas.length)]
+    }
     return client.leaderOf(partition)
   }
 
@@ -99,7 +108,10 @@ export class Consumer {
       minBytes: 1,
       maxBytes: bytesMax,
       isolationLevel,
-      topics: [{ name: client.topic, partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax, currentLeaderEpoch: term }] }]
+      topics: [{
+        name: client.topic,
+        partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax, currentLeaderEpoch: term }]
+      }]
     }, response => {
       const answer = response?.topics[0]?.partitions[0]
       ledger.count(answer === undefined ? 'unknown' : answer.errorCode === 0 ? 'ok' : 'failed')
@@ -109,7 +121,11 @@ export class Consumer {
         return again()
       }
       if (answer?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-        ledger.outOfRange(`${client.name} at ${from} of partition ${partition}`, { topicId: client.topicId, partition, broker: server.number })
+        ledger.outOfRange(`${client.name} at ${from} of partition ${partition}`, {
+          topicId: client.topicId,
+          partition,
+          broker: server.number
+        })
       }
       client.refresh(again)
     }, patienceMs + maxWaitMs)
@@ -120,26 +136,59 @@ export class Consumer {
     const { offsets, values, next } = readBatches(this.#client, partition, from, answer, onBatch)
     if (next === from) return
     this.#positions[partition] = next
-    ledger.poll({ process: this.#process, key: keys[partition]!, start: startMs, end: this.#client.world.nowMs, offsets, values })
+    ledger.poll({
+      process: this.#process,
+      key: keys[partition]!,
+      start: startMs,
+      end: this.#client.world.nowMs,
+      offsets,
+      values
+    })
   }
 
-  #tellStableEnd (partition: number, from: number, term: number, { lastStableOffset: stableEnd }: PartitionAnswer): void {
+  #tellStableEnd (
+    partition: number,
+    from: number,
+    term: number,
+    { lastStableOffset: stableEnd }: PartitionAnswer
+  ): void {
     const client = this.#client
     const next = this.#positions[partition]!
     // A deposed leader may be behind its reader: then it gives nothing.
-    if (next > from && next > stableEnd) client.world.violate('ReadsBelowHighWatermarkStable', `${client.name} got offset ${next - 1} of partition ${partition} with a stable end of ${stableEnd}`)
-    if (term >= 0) this.#options.tell?.(invariant => invariant.stableEndSeen?.({ reader: client.name, place: `${client.topic}/${partition}`, term, stableEnd }))
+    if (next > from && next > stableEnd) {
+      client.world.violate(
+        'ReadsBelowHighWatermarkStable',
+        `${client.name} got offset ${next - 1} of partition ${partition} with a stable end of ${stableEnd}`
+      )
+    }
+    if (term >= 0) {
+      this.#options.tell?.(invariant =>
+        invariant.stableEndSeen?.({ reader: client.name, place: `${client.topic}/${partition}`, term, stableEnd })
+      )
+    }
   }
 
   #askEnd (server: Server, partition: number, again: () => void): void {
     const { ledger, keys, isolationLevel = 0 } = this.#options
     const client = this.#client
     const startMs = client.world.nowMs
-    client.call(server, listOffsets, listVersion, { isolationLevel, topics: [{ name: client.topic, partitions: [{ index: partition, timestamp: -1, currentLeaderEpoch: this.#epochOf(server, partition) }] }] }, response => {
+    client.call(server, listOffsets, listVersion, {
+      isolationLevel,
+      topics: [{
+        name: client.topic,
+        partitions: [{ index: partition, timestamp: -1, currentLeaderEpoch: this.#epochOf(server, partition) }]
+      }]
+    }, response => {
       const answer = response?.topics[0]?.partitions[0]
       ledger.count(answer === undefined ? 'unknown' : answer.errorCode === 0 ? 'ok' : 'failed')
       if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(again)
-      ledger.end({ process: this.#process, key: keys[partition]!, start: startMs, end: client.world.nowMs, offset: answer.offset })
+      ledger.end({
+        process: this.#process,
+        key: keys[partition]!,
+        start: startMs,
+        end: client.world.nowMs,
+        offset: answer.offset
+      })
       again()
     }, patienceMs)
   }

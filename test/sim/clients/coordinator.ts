@@ -33,24 +33,42 @@ export class Coordinator {
   }
 
   /** Asks when it has found the coordinator, however long that takes. `done` may be told that there is no answer. */
-  ask<A extends AnyApi> (api: A, version: number, request: () => RequestToWrite<A>, errorOf: (response: NonNullable<Answer<A>>) => number, done: (response: Answer<A>) => void, patienceMs = requestMs): void {
+  ask<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: () => RequestToWrite<A>,
+    errorOf: (response: NonNullable<Answer<A>>) => number,
+    done: (response: Answer<A>) => void,
+    patienceMs = requestMs
+  ): void {
     const server = this.#server
     if (server === undefined) return this.#find(() => this.ask(api, version, request, errorOf, done, patienceMs))
     const isLate = this.#client.chance.next() < this.#lateShare
     if (isLate) this.#client.holdUp(server, lateMsMax * this.#client.chance.next())
     this.#client.call(server, api, version, request(), response => {
       const errorCode = response === undefined ? ErrorCode.NOT_COORDINATOR : errorOf(response)
-      if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) this.#server = undefined
+      if (errorCode === ErrorCode.NOT_COORDINATOR || errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) {
+        this.#server = undefined
+      }
       done(response)
     }, isLate ? givenUpMs : patienceMs)
   }
 
   #find (done: () => void): void {
     const client = this.#client
-    client.call(client.anyServer(), findCoordinator, findVersion, { keyType: this.#keyType, coordinatorKeys: [this.#key] }, response => {
+    client.call(client.anyServer(), findCoordinator, findVersion, {
+      keyType: this.#keyType,
+      coordinatorKeys: [this.#key]
+    }, response => {
       const found = response?.coordinators[0]
-      if (found?.errorCode === ErrorCode.NONE) this.#server = client.servers.find(({ number }) => found.host === `b${number}`)
-      client.world.note('coordinator', 0, () => `${client.name}: ${this.#key} belongs to ${this.#server?.number ?? 'nobody'}`)
+      if (found?.errorCode === ErrorCode.NONE) {
+        this.#server = client.servers.find(({ number }) => found.host === `b${number}`)
+      }
+      client.world.note(
+        'coordinator',
+        0,
+        () => `${client.name}: ${this.#key} belongs to ${this.#server?.number ?? 'nobody'}`
+      )
       client.later(this.#server === undefined ? retryMs : 0, done)
     }, findMs)
   }

@@ -67,31 +67,58 @@ export class DelayedAsker {
     const names = asked.map(({ offset, ownId }) => ownId !== '' && client.chance.next() < 0.5 ? { ownId } : { offset })
     const sentMs = client.world.nowMs
     const kind = client.below(10)
-    const done = (answer: { readonly topics: ReadonlyArray<{ readonly partitions: readonly Said[] }> } | undefined): void => {
+    const done = (
+      answer: { readonly topics: ReadonlyArray<{ readonly partitions: readonly Said[] }> } | undefined
+    ): void => {
       this.#answered(partition, asked, answer?.topics[0]?.partitions[0], sentMs, kind === 4 || kind === 5)
     }
-    const topics = <T>(rows: readonly T[]): [{ name: string, partitions: [{ index: number, messages: readonly T[] }] }] => [{ name: client.topic, partitions: [{ index: partition, messages: rows }] }]
+    const topics = <T>(
+      rows: readonly T[]
+    ): [{ name: string, partitions: [{ index: number, messages: readonly T[] }] }] => [{
+      name: client.topic,
+      partitions: [{ index: partition, messages: rows }]
+    }]
     if (kind < 4) client.call(leader, delayedQuery, 0, { topics: topics(names) }, done)
     else if (kind < 6) client.call(leader, delayedCancel, 0, { topics: topics(names) }, done)
     else if (kind < 9) {
       const dueMs = Math.floor(beginningMs + client.world.nowMs) + client.below(8000) - 500
       client.call(leader, delayedReschedule, 0, { topics: topics(names.map(name => ({ ...name, dueMs }))) }, done)
-    } else client.call(leader, delayedList, 0, { limit: 1 + client.below(100), topics: [{ name: client.topic, partitions: [{ index: partition }] }] }, done)
+    } else {
+      client.call(leader, delayedList, 0, {
+        limit: 1 + client.below(100),
+        topics: [{ name: client.topic, partitions: [{ index: partition }] }]
+      }, done)
+    }
   }
 
-  #answered (partition: number, asked: readonly DelayedMessage[], answer: Said | undefined, sentMs: number, cancels: boolean): void {
+  #answered (
+    partition: number,
+    asked: readonly DelayedMessage[],
+    answer: Said | undefined,
+    sentMs: number,
+    cancels: boolean
+  ): void {
     const client = this.#client
     const { ledger, messages, tell } = this.#options
     ledger.count(answer === undefined ? 'unknown' : answer.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
     if (answer?.errorCode !== ErrorCode.NONE) {
-      if (cancels) for (const message of asked) this.#mayBeCancelled(partition, message)
+      if (cancels) { for (const message of asked) this.#mayBeCancelled(partition, message) }
       return client.refresh(() => this.#later())
     }
     for (const { errorCode, offset, state } of answer.messages) {
       const message = messages.at(partition, offset)
-      client.world.note('state', 0, () => `${client.name}: ${message?.number ?? '?'} at ${offset} of ${client.topic}/${partition} is ${state}, error ${errorCode}`)
+      client.world.note(
+        'state',
+        0,
+        () =>
+          `${client.name}: ${
+            message?.number ?? '?'
+          } at ${offset} of ${client.topic}/${partition} is ${state}, error ${errorCode}`
+      )
       if (message === undefined) {
-        if (cancels && (state === PendingStatus.cancelled || errorCode !== ErrorCode.NONE)) this.#tookOwnId(partition, asked)
+        if (cancels && (state === PendingStatus.cancelled || errorCode !== ErrorCode.NONE)) {
+          this.#tookOwnId(partition, asked)
+        }
         continue
       }
       if (errorCode !== ErrorCode.NONE) {
@@ -100,7 +127,15 @@ export class DelayedAsker {
       }
       // By an own id that belongs to nobody: it was free, which says nothing of whom it belonged to.
       if (state === PendingStatus.unknown && !asked.some(one => one === message)) continue
-      tell(invariant => invariant.delayedAnswered?.({ message, state: state as PendingStatus, sentMs, answeredMs: client.world.nowMs, mayBeForgotten: messages.mayForget(partition) }))
+      tell(invariant =>
+        invariant.delayedAnswered?.({
+          message,
+          state: state as PendingStatus,
+          sentMs,
+          answeredMs: client.world.nowMs,
+          mayBeForgotten: messages.mayForget(partition)
+        })
+      )
     }
     this.#later()
   }
@@ -111,7 +146,9 @@ export class DelayedAsker {
     const place = messages.placeOf(partition)
     for (const message of messages.all) {
       const isNamed = message.ownId !== '' && asked.some(({ ownId }) => ownId === message.ownId)
-      if (isNamed && message.place === place && message.offset === -1) tell(invariant => invariant.delayedCancels?.(message))
+      if (isNamed && message.place === place && message.offset === -1) {
+        tell(invariant => invariant.delayedCancels?.(message))
+      }
     }
   }
 
@@ -120,7 +157,9 @@ export class DelayedAsker {
     const { messages, tell } = this.#options
     const place = messages.placeOf(partition)
     for (const message of messages.all) {
-      if (message === asked || (asked.ownId !== '' && message.place === place && message.ownId === asked.ownId)) tell(invariant => invariant.delayedCancels?.(message))
+      if (message === asked || (asked.ownId !== '' && message.place === place && message.ownId === asked.ownId)) {
+        tell(invariant => invariant.delayedCancels?.(message))
+      }
     }
   }
 }

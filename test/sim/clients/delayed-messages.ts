@@ -12,7 +12,7 @@ export class DelayedMessages {
   /** @param expire  retention removes what is old */
   constructor (cluster: string, partitions: number, expire: boolean) {
     this.#cluster = cluster
-    if (expire) for (let partition = 0; partition < partitions; partition++) this.#forgetful.add(partition)
+    if (expire) { for (let partition = 0; partition < partitions; partition++) this.#forgetful.add(partition) }
     this.#byOffset = Array.from({ length: partitions }, () => new Map())
   }
 
@@ -31,7 +31,15 @@ export class DelayedMessages {
   }
 
   add (partition: number, { isDelayed, ownId }: Pick<DelayedMessage, 'isDelayed' | 'ownId'>): DelayedMessage {
-    const message: DelayedMessage = { number: this.all.length, place: this.placeOf(partition), isDelayed, ownId, isStored: undefined, storedMs: Infinity, offset: -1 }
+    const message: DelayedMessage = {
+      number: this.all.length,
+      place: this.placeOf(partition),
+      isDelayed,
+      ownId,
+      isStored: undefined,
+      storedMs: Infinity,
+      offset: -1
+    }
     this.all.push(message)
     return message
   }

@@ -82,13 +82,18 @@ export class DelayedProducer {
     this.#stopped = true
   }
 
-  get underWay (): number { return this.#lane.length }
+  get underWay (): number {
+    return this.#lane.length
+  }
 
   #introduce (): void {
     const client = this.#client
     if (this.#stopped) return
     if (!this.#options.idempotent) return this.#next(this.#run)
-    client.call(client.anyServer(), initProducerId, initVersion, { transactionalId: null, transactionTimeoutMs: 60_000 }, response => {
+    client.call(client.anyServer(), initProducerId, initVersion, {
+      transactionalId: null,
+      transactionTimeoutMs: 60_000
+    }, response => {
       if (response?.errorCode !== ErrorCode.NONE) return client.later(retryMs, () => this.#introduce())
       this.#id = response.producerId
       this.#epoch = response.producerEpoch
@@ -117,9 +122,22 @@ export class DelayedProducer {
     const sequence = this.#id < 0 ? -1 : this.#sequence
     if (sequence >= 0) this.#sequence += count
     const bytes = frameBatch({
-      records: made.map(({ record }) => record), attributes: codec, timestamp: Math.floor(this.#dateMs), producerId: this.#id, producerEpoch: this.#epoch, baseSequence: sequence
+      records: made.map(({ record }) => record),
+      attributes: codec,
+      timestamp: Math.floor(this.#dateMs),
+      producerId: this.#id,
+      producerEpoch: this.#epoch,
+      baseSequence: sequence
     }, compress(codec, encodeRecords(made.map(({ record }) => record))))
-    return { messages: made.map(({ message }) => message), sequence, bytes, untilMs: client.world.nowMs + deliveryMs, isSent: false, sent: 0, isRepeated: false }
+    return {
+      messages: made.map(({ message }) => message),
+      sequence,
+      bytes,
+      untilMs: client.world.nowMs + deliveryMs,
+      isSent: false,
+      sent: 0,
+      isRepeated: false
+    }
   }
 
   #makeMessage (isDelayed: boolean): { readonly message: DelayedMessage, readonly record: RecordInput } {
@@ -134,7 +152,10 @@ export class DelayedProducer {
       ...ownId === '' ? [] : [{ key: 'ringmq-delay-id', value: ownId }],
       { key: 'kept', value: String(number) }
     ]
-    return { message, record: { key: `k${number}`, value: `${number} ${'x'.repeat(client.below(valueBytesMax))}`, headers } }
+    return {
+      message,
+      record: { key: `k${number}`, value: `${number} ${'x'.repeat(client.below(valueBytesMax))}`, headers }
+    }
   }
 
   /** Due at once, within the run, or long after it. */
@@ -150,7 +171,9 @@ export class DelayedProducer {
     return { key: 'ringmq-delay-ms', value: String(soonMs) }
   }
 
-  get #dateMs (): number { return beginningMs + this.#client.world.nowMs }
+  get #dateMs (): number {
+    return beginningMs + this.#client.world.nowMs
+  }
 
   /** Sends what was not sent, or is to be sent again, in its order. */
   #pump (): void {
@@ -162,9 +185,15 @@ export class DelayedProducer {
       if (batch.isSent) continue
       batch.isSent = true
       batch.sent++
-      client.call(leader, produce, produceVersion, { acks: -1, timeoutMs, topics: [{ name: client.topic, partitions: [{ index: partition, records: batch.bytes }] }] }, response => {
+      client.call(leader, produce, produceVersion, {
+        acks: -1,
+        timeoutMs,
+        topics: [{ name: client.topic, partitions: [{ index: partition, records: batch.bytes }] }]
+      }, response => {
         const answer = response?.topics[0]?.partitions[0]
-        if (this.#lane.includes(batch)) this.#answered(batch, answer?.errorCode, answer?.baseOffset ?? -1, leader.number)
+        if (this.#lane.includes(batch)) {
+          this.#answered(batch, answer?.errorCode, answer?.baseOffset ?? -1, leader.number)
+        }
       })
     }
   }
@@ -181,29 +210,48 @@ export class DelayedProducer {
   #answered (batch: Batch, errorCode: number | undefined, baseOffset: number, broker: number): void {
     const client = this.#client
     const { ledger, partition, idempotent } = this.#options
-    client.world.note('put', broker, () => `${client.name}: ${batch.messages.map(({ number }) => number).join(' ')} at ${baseOffset} of ${client.topic}/${partition}: ${errorCode ?? 'no answer'}`)
+    client.world.note(
+      'put',
+      broker,
+      () =>
+        `${client.name}: ${
+          batch.messages.map(({ number }) => number).join(' ')
+        } at ${baseOffset} of ${client.topic}/${partition}: ${errorCode ?? 'no answer'}`
+    )
     ledger.count(errorCode === undefined ? 'unknown' : errorCode === ErrorCode.NONE ? 'ok' : 'failed')
     switch (errorCode) {
-      case ErrorCode.NONE: return this.#stored(batch, baseOffset)
-      case ErrorCode.DUPLICATE_SEQUENCE_NUMBER: return this.#stored(batch, -1)
+      case ErrorCode.NONE:
+        return this.#stored(batch, baseOffset)
+      case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
+        return this.#stored(batch, -1)
       case ErrorCode.DUPLICATE_RESOURCE:
         if (batch.isRepeated || !batch.messages.some(({ ownId }) => ownId.startsWith('shared'))) {
-          return client.world.violate('StoredOnce', `${client.name} was told that an own id is taken, which nobody else uses${batch.isRepeated ? '; the batch was stored before' : ''}`)
+          return client.world.violate(
+            'StoredOnce',
+            `${client.name} was told that an own id is taken, which nobody else uses${
+              batch.isRepeated ? '; the batch was stored before' : ''
+            }`
+          )
         }
         // One that was sent before, and had no answer, may still come to it.
-        if (batch.sent === 1) for (const message of batch.messages) message.isStored = false
+        if (batch.sent === 1) { for (const message of batch.messages) message.isStored = false }
         // The sequences of what was sent behind it lead to nothing any more.
         return this.#beginAnew()
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
         // One before it is on its way again.
         if (this.#lane[0] !== batch) break
-        ledger.sequenceLost(`${client.name} at ${batch.sequence} of partition ${partition}`, { topicId: client.topicId, partition, broker })
+        ledger.sequenceLost(`${client.name} at ${batch.sequence} of partition ${partition}`, {
+          topicId: client.topicId,
+          partition,
+          broker
+        })
         return this.#beginAnew()
       case ErrorCode.MESSAGE_TOO_LARGE:
       case ErrorCode.CORRUPT_MESSAGE:
       case ErrorCode.INVALID_RECORD:
       case ErrorCode.POLICY_VIOLATION:
-      case ErrorCode.INVALID_PRODUCER_EPOCH: return client.world.violate('SoundBatchTaken', `${client.name} was told ${errorCode} for a sound batch`)
+      case ErrorCode.INVALID_PRODUCER_EPOCH:
+        return client.world.violate('SoundBatchTaken', `${client.name} was told ${errorCode} for a sound batch`)
       default:
         // Without sequences it must not be sent again.
         if (!idempotent || client.world.nowMs > batch.untilMs) return this.#beginAnew()
@@ -216,9 +264,16 @@ export class DelayedProducer {
     const client = this.#client
     this.acknowledged++
     const { messages, partition, idempotent, tell } = this.#options
-    for (const [i, message] of batch.messages.entries()) messages.stored(partition, message, baseOffset === -1 ? -1 : baseOffset + i, client.world.nowMs)
+    for (const [i, message] of batch.messages.entries()) {
+      messages.stored(partition, message, baseOffset === -1 ? -1 : baseOffset + i, client.world.nowMs)
+    }
     if (baseOffset !== -1 && idempotent) {
-      const answer: PutAnswer = { place: messages.placeOf(partition), producerId: this.#id, baseSequence: batch.sequence, baseOffset }
+      const answer: PutAnswer = {
+        place: messages.placeOf(partition),
+        producerId: this.#id,
+        baseSequence: batch.sequence,
+        baseOffset
+      }
       tell(invariant => invariant.putAnswered?.(answer))
     }
     if (idempotent && !batch.isRepeated && client.chance.next() < 0.1) {

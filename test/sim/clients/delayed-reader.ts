@@ -72,11 +72,19 @@ export class DelayedReader {
     const client = this.#client
     const { partition, pauseMs } = this.#options
     if (this.#position >= this.#end) return this.#tellAll()
-    const again = (): void => { client.later(pauseMs * 2 * client.chance.next(), () => this.#read()) }
+    const again = (): void => {
+      client.later(pauseMs * 2 * client.chance.next(), () => this.#read())
+    }
     const leader = client.leaderOf(partition)
     if (leader === undefined) return client.refresh(again)
     client.call(leader, fetch, fetchVersion, {
-      maxWaitMs, minBytes: 1, maxBytes: bytesMax, topics: [{ name: client.topic, partitions: [{ index: partition, fetchOffset: this.#position, partitionMaxBytes: bytesMax }] }]
+      maxWaitMs,
+      minBytes: 1,
+      maxBytes: bytesMax,
+      topics: [{
+        name: client.topic,
+        partitions: [{ index: partition, fetchOffset: this.#position, partitionMaxBytes: bytesMax }]
+      }]
     }, response => {
       const answer = response?.topics[0]?.partitions[0]
       if (answer?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#catchUp(leader, again)
@@ -106,7 +114,10 @@ export class DelayedReader {
     const client = this.#client
     const { messages, partition } = this.#options
     messages.deletes(partition)
-    const request = { timeoutMs: deleteMs, topics: [{ name: client.topic, partitions: [{ index: partition, offset: this.#position }] }] }
+    const request = {
+      timeoutMs: deleteMs,
+      topics: [{ name: client.topic, partitions: [{ index: partition, offset: this.#position }] }]
+    }
     client.call(leader, deleteRecords, deleteVersion, request, () => this.#read())
   }
 
@@ -127,10 +138,24 @@ export class DelayedReader {
     const leader = client.leaderOf(partition)
     const again = (): void => client.refresh(() => this.#list(fromMs, afterOffset))
     if (leader === undefined) return again()
-    client.call(leader, delayedList, 0, { fromMs, limit: pageMessages, topics: [{ name: client.topic, partitions: [{ index: partition, afterOffset }] }] }, response => {
+    client.call(leader, delayedList, 0, {
+      fromMs,
+      limit: pageMessages,
+      topics: [{ name: client.topic, partitions: [{ index: partition, afterOffset }] }]
+    }, response => {
       const answer = response?.topics[0]?.partitions[0]
-      client.world.note('listed', leader.number, () => `${client.name}: ${answer?.messages.length} of ${answer?.pending} from ${fromMs}, the next one is due at ${answer?.nextDueMs}: ${answer?.errorCode ?? 'no answer'}`)
-      if (answer?.errorCode !== ErrorCode.NONE || (answer.nextDueMs !== -1 && answer.nextDueMs < beginningMs + client.world.nowMs)) return again()
+      client.world.note(
+        'listed',
+        leader.number,
+        () =>
+          `${client.name}: ${answer?.messages.length} of ${answer?.pending} from ${fromMs}, the next one is due at ${answer?.nextDueMs}: ${
+            answer?.errorCode ?? 'no answer'
+          }`
+      )
+      if (
+        answer?.errorCode !== ErrorCode.NONE ||
+        (answer.nextDueMs !== -1 && answer.nextDueMs < beginningMs + client.world.nowMs)
+      ) return again()
       for (const { offset } of answer.messages) this.#listed.add(offset)
       const last = answer.messages.at(-1)
       if (last === undefined) this.#findEnd()
@@ -153,7 +178,9 @@ export class DelayedReader {
 
   #askOffset (leader: Server, timestamp: number, done: (offset: number | undefined) => void): void {
     const client = this.#client
-    client.call(leader, listOffsets, listVersion, { topics: [{ name: client.topic, partitions: [{ index: this.#options.partition, timestamp }] }] }, response => {
+    client.call(leader, listOffsets, listVersion, {
+      topics: [{ name: client.topic, partitions: [{ index: this.#options.partition, timestamp }] }]
+    }, response => {
       const answer = response?.topics[0]?.partitions[0]
       done(answer?.errorCode === ErrorCode.NONE ? answer.offset : undefined)
     })
@@ -170,7 +197,12 @@ export class DelayedReader {
     const place = messages.placeOf(partition)
     for (const message of messages.all) {
       if (message.place !== place) continue
-      const end = { message, reads: this.#reads.get(String(message.number)) ?? 0, isListed: this.#listed.has(message.offset), mayBeExpired }
+      const end = {
+        message,
+        reads: this.#reads.get(String(message.number)) ?? 0,
+        isListed: this.#listed.has(message.offset),
+        mayBeExpired
+      }
       tell(invariant => invariant.delayedEnded?.(end))
     }
   }

@@ -26,14 +26,42 @@ export class Delays {
   readonly #halves: readonly HalfMessages[]
   readonly #readers: readonly DelayedReader[]
 
-  constructor ({ shape: { partitions, producers, askers, pauseMs, retention }, name, client, ...others }: DelaysOptions) {
+  constructor (
+    { shape: { partitions, producers, askers, pauseMs, retention }, name, client, ...others }: DelaysOptions
+  ) {
     const messages = new DelayedMessages(name, partitions, retention !== undefined)
-    this.#producers = producers.map((idempotent, i) => new DelayedProducer({ ...others, client: client(`delayer-${i}`), messages, partition: i % partitions, idempotent, pauseMs }))
-    this.#askers = Array.from({ length: askers }, (_, i) => new DelayedAsker({ ...others, client: client(`asker-${i}`), messages, partitions, pauseMs }))
+    this.#producers = producers.map((idempotent, i) =>
+      new DelayedProducer({
+        ...others,
+        client: client(`delayer-${i}`),
+        messages,
+        partition: i % partitions,
+        idempotent,
+        pauseMs
+      })
+    )
+    this.#askers = Array.from(
+      { length: askers },
+      (_, i) => new DelayedAsker({ ...others, client: client(`asker-${i}`), messages, partitions, pauseMs })
+    )
     this.#halves = Array.from({ length: partitions }, (_, partition) => new HalfMessages({
-      ...others, client: client(`half-${partition}`), poller: client(`half-poller-${partition}`), messages, partition, pauseMs
+      ...others,
+      client: client(`half-${partition}`),
+      poller: client(`half-poller-${partition}`),
+      messages,
+      partition,
+      pauseMs
     }))
-    this.#readers = this.#halves.map(({ all: halves }, partition) => new DelayedReader({ ...others, client: client(`delayed-reader-${partition}`), messages, halves, partition, pauseMs }))
+    this.#readers = this.#halves.map(({ all: halves }, partition) =>
+      new DelayedReader({
+        ...others,
+        client: client(`delayed-reader-${partition}`),
+        messages,
+        halves,
+        partition,
+        pauseMs
+      })
+    )
   }
 
   start (): void {
@@ -55,7 +83,8 @@ export class Delays {
   }
 
   get isIdle (): boolean {
-    return this.#producers.every(({ underWay }) => underWay === 0) && [...this.#askers, ...this.#halves].every(({ isIdle }) => isIdle)
+    return this.#producers.every(({ underWay }) => underWay === 0) &&
+      [...this.#askers, ...this.#halves].every(({ isIdle }) => isIdle)
   }
 
   readAll (): void {

@@ -4,7 +4,17 @@ import type { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { decompress } from '../../../src/record/compression.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
-import { baseOffsetOf, batchBytesOf, batchHeaderBytes, codecOf, crcOf, isControl, isHidden, nextOffsetOf, recordCountOf } from '../../../src/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  codecOf,
+  crcOf,
+  isControl,
+  isHidden,
+  nextOffsetOf,
+  recordCountOf
+} from '../../../src/record/record-batch.ts'
 import { readRecords } from '../../../src/record/records.ts'
 import { valueIn } from '../../cluster/history.ts'
 import type { SimClient } from './sim-client.ts'
@@ -25,14 +35,24 @@ const decoder = new TextDecoder()
 const nothing = new Uint8Array(0)
 const unpackedBytesMax = 1 << 20
 
-export function readBatches (client: SimClient, partition: number, from: number, answer: PartitionAnswer, onBatch: OnBatch): Fetched {
+export function readBatches (
+  client: SimClient,
+  partition: number,
+  from: number,
+  answer: PartitionAnswer,
+  onBatch: OnBatch
+): Fetched {
   const { offsets, texts, next } = readTexts(client, partition, from, answer, onBatch)
   return { offsets, values: texts.map(valueIn), next }
 }
 
 /** The same, with the records' values as they are. */
 export function readTexts (
-  client: SimClient, partition: number, from: number, { records, highWatermark }: PartitionAnswer, onBatch: OnBatch
+  client: SimClient,
+  partition: number,
+  from: number,
+  { records, highWatermark }: PartitionAnswer,
+  onBatch: OnBatch
 ): { readonly offsets: readonly number[], readonly texts: readonly string[], readonly next: number } {
   const bytes = records ?? nothing
   const offsets: number[] = []
@@ -44,16 +64,28 @@ export function readTexts (
     const base = baseOffsetOf(bytes, at)
     next = nextOffsetOf(bytes, at)
     if (next > highWatermark) {
-      client.world.violate('ReadsBelowHighWatermarkStable', `${client.name} got offset ${next - 1} of partition ${partition} with a high watermark of ${highWatermark}`)
+      client.world.violate(
+        'ReadsBelowHighWatermarkStable',
+        `${client.name} got offset ${next - 1} of partition ${partition} with a high watermark of ${highWatermark}`
+      )
     }
     if (isHidden(bytes, at)) {
       const type = hiddenTypeOf(bytes, at)
-      if (type !== ControlType.filler) client.world.violate('HiddenStaysHidden', `${client.name} was given a control record of type ${type} at offset ${base} of partition ${partition}`)
+      if (type !== ControlType.filler) {
+        client.world.violate(
+          'HiddenStaysHidden',
+          `${client.name} was given a control record of type ${type} at offset ${base} of partition ${partition}`
+        )
+      }
       continue
     }
     onBatch(client.topicId, partition, base, crcOf(bytes, at))
     if (isControl(bytes, at)) continue
-    const payload = decompress(codecOf(bytes, at), bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)), unpackedBytesMax)
+    const payload = decompress(
+      codecOf(bytes, at),
+      bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at)),
+      unpackedBytesMax
+    )
     for (const { offsetDelta, value } of readRecords(payload, recordCountOf(bytes, at))) {
       if (base + offsetDelta < from) continue
       offsets.push(base + offsetDelta)

@@ -45,30 +45,71 @@ export class GroupClient {
   }
 
   /** Asks when it has found the coordinator, however long that takes. `done` may be told that there is no answer. */
-  ask<A extends AnyApi> (api: A, version: number, request: () => RequestToWrite<A>, errorOf: (response: NonNullable<Answer<A>>) => number, done: (response: Answer<A>) => void, patienceMs?: number): void {
+  ask<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: () => RequestToWrite<A>,
+    errorOf: (response: NonNullable<Answer<A>>) => number,
+    done: (response: Answer<A>) => void,
+    patienceMs?: number
+  ): void {
     this.#coordinator.ask(api, version, request, errorOf, done, patienceMs)
   }
 
   /** `done` is told what the coordinator said; undefined: nobody knows what became of it. */
-  commit ({ generation, memberId }: Standing, partitions: readonly number[], done: (errorCode: number | undefined) => void): void {
+  commit (
+    { generation, memberId }: Standing,
+    partitions: readonly number[],
+    done: (errorCode: number | undefined) => void
+  ): void {
     const { client, group } = this
     let commits: Commit[] = []
-    this.ask(offsetCommit, commitVersion, () => {
-      commits = partitions.map(partition => ({
-        group, partition, offset: this.#options.nextOffset(), generation, sentMs: client.world.nowMs, countsFromMs: Infinity, refused: false
-      }))
-      for (const commit of commits) this.tell(invariant => invariant.commits?.(commit))
-      const rows = commits.map(({ partition, offset }) => ({ index: partition, committedOffset: offset, committedMetadata: '' }))
-      return { groupId: group, generationIdOrMemberEpoch: generation, memberId, topics: [{ name: client.topic, partitions: rows }] }
-    }, ({ topics }) => topics[0]!.partitions[0]!.errorCode, response => {
-      for (const [at, commit] of commits.entries()) this.#answered(commit, response?.topics[0]?.partitions[at]?.errorCode)
-      done(response?.topics[0]?.partitions[0]?.errorCode)
-    })
+    this.ask(
+      offsetCommit,
+      commitVersion,
+      () => {
+        commits = partitions.map(partition => ({
+          group,
+          partition,
+          offset: this.#options.nextOffset(),
+          generation,
+          sentMs: client.world.nowMs,
+          countsFromMs: Infinity,
+          refused: false
+        }))
+        for (const commit of commits) this.tell(invariant => invariant.commits?.(commit))
+        const rows = commits.map(({ partition, offset }) => ({
+          index: partition,
+          committedOffset: offset,
+          committedMetadata: ''
+        }))
+        return {
+          groupId: group,
+          generationIdOrMemberEpoch: generation,
+          memberId,
+          topics: [{ name: client.topic, partitions: rows }]
+        }
+      },
+      ({ topics }) => topics[0]!.partitions[0]!.errorCode,
+      response => {
+        for (const [at, commit] of commits.entries()) {
+          this.#answered(commit, response?.topics[0]?.partitions[at]?.errorCode)
+        }
+        done(response?.topics[0]?.partitions[0]?.errorCode)
+      }
+    )
   }
 
   #answered (commit: Commit, errorCode: number | undefined): void {
     const { client } = this
-    client.world.note('commit', 0, () => `${client.name}: ${commit.offset} for ${commit.group}/${commit.partition} in generation ${commit.generation}: ${errorCode ?? 'no answer'}`)
+    client.world.note(
+      'commit',
+      0,
+      () =>
+        `${client.name}: ${commit.offset} for ${commit.group}/${commit.partition} in generation ${commit.generation}: ${
+          errorCode ?? 'no answer'
+        }`
+    )
     if (errorCode === ErrorCode.NONE) {
       commit.countsFromMs = Math.min(commit.countsFromMs, client.world.nowMs)
       this.tell(invariant => invariant.committed?.(commit))
@@ -79,22 +120,31 @@ export class GroupClient {
   fetch (partitions: readonly number[], done: (known: boolean) => void): void {
     const { client, group } = this
     let sentMs = 0
-    this.ask(offsetFetch, fetchVersion, () => {
-      sentMs = client.world.nowMs
-      return { groups: [{ groupId: group, topics: [{ name: client.topic, partitionIndexes: partitions }] }] }
-    }, ({ groups }) => groups[0]!.errorCode, response => {
-      const answer = response?.groups[0]
-      if (answer?.errorCode !== ErrorCode.NONE) return done(false)
-      for (const { index: partition, committedOffset: offset } of answer.topics[0]!.partitions) {
-        client.world.note('fetched', 0, () => `${client.name}: ${offset} of ${group}/${partition}`)
-        this.tell(invariant => invariant.offsetFetched?.({ group, partition, offset, sentMs, answeredMs: client.world.nowMs }))
+    this.ask(
+      offsetFetch,
+      fetchVersion,
+      () => {
+        sentMs = client.world.nowMs
+        return { groups: [{ groupId: group, topics: [{ name: client.topic, partitionIndexes: partitions }] }] }
+      },
+      ({ groups }) => groups[0]!.errorCode,
+      response => {
+        const answer = response?.groups[0]
+        if (answer?.errorCode !== ErrorCode.NONE) return done(false)
+        for (const { index: partition, committedOffset: offset } of answer.topics[0]!.partitions) {
+          client.world.note('fetched', 0, () => `${client.name}: ${offset} of ${group}/${partition}`)
+          this.tell(invariant =>
+            invariant.offsetFetched?.({ group, partition, offset, sentMs, answeredMs: client.world.nowMs })
+          )
+        }
+        done(true)
       }
-      done(true)
-    })
+    )
   }
 }
 
 /** The coordinator has looked at the commit and does not want it. All other errors leave open what became of it. */
 function isRefusal (errorCode: number): boolean {
-  return errorCode === ErrorCode.ILLEGAL_GENERATION || errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.REBALANCE_IN_PROGRESS
+  return errorCode === ErrorCode.ILLEGAL_GENERATION || errorCode === ErrorCode.UNKNOWN_MEMBER_ID ||
+    errorCode === ErrorCode.REBALANCE_IN_PROGRESS
 }

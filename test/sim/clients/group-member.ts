@@ -57,10 +57,14 @@ export class GroupMember {
     return this.#group.group
   }
 
-  get standing (): Standing { return this.#standing }
+  get standing (): Standing {
+    return this.#standing
+  }
 
   /** That it has in its generation. */
-  get partitions (): readonly number[] { return this.#partitions }
+  get partitions (): readonly number[] {
+    return this.#partitions
+  }
 
   start (): void {
     this.#client.later(this.#options.pauseMs * 2 * this.#client.chance.next(), () => this.#join())
@@ -76,57 +80,105 @@ export class GroupMember {
   }
 
   #later (work: () => void, delayMs = retryMs): void {
-    this.#client.later(delayMs, () => { if (!this.#stopped) work() })
+    this.#client.later(delayMs, () => {
+      if (!this.#stopped) work()
+    })
   }
 
   // ---- into a generation
 
   #join (): void {
     const { memberId } = this.#standing
-    this.#group.ask(joinGroup, joinVersion, () => ({
-      groupId: this.#group.group, sessionTimeoutMs, rebalanceTimeoutMs, memberId, protocolType: protocol.type, protocols: [{ name: protocol.name, metadata: new Uint8Array(0) }]
-    }), ({ errorCode }) => errorCode, response => this.#joined(response), joinMs)
+    this.#group.ask(
+      joinGroup,
+      joinVersion,
+      () => ({
+        groupId: this.#group.group,
+        sessionTimeoutMs,
+        rebalanceTimeoutMs,
+        memberId,
+        protocolType: protocol.type,
+        protocols: [{ name: protocol.name, metadata: new Uint8Array(0) }]
+      }),
+      ({ errorCode }) => errorCode,
+      response => this.#joined(response),
+      joinMs
+    )
   }
 
   #joined (response: Answer<typeof joinGroup>): void {
-    if (response?.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.#standing = { generation: -1, memberId: response.memberId }
+    if (response?.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
+      this.#standing = { generation: -1, memberId: response.memberId }
+    }
     if (response?.errorCode !== ErrorCode.NONE) return this.#refused(response?.errorCode)
     const { generationId: generation, memberId, leader } = response
     const members = response.members.map(({ memberId }) => memberId)
     const { world, name } = this.#client
     const { group } = this.#group
-    world.note('joined', 0, () => `${name}: generation ${generation} of ${group} as ${memberId}${members.length > 0 ? `, leads ${String(members)}` : ''}`)
-    this.#group.tell(invariant => invariant.joined?.({ group, generation, memberId, leader, members, answeredMs: world.nowMs }))
+    world.note(
+      'joined',
+      0,
+      () =>
+        `${name}: generation ${generation} of ${group} as ${memberId}${
+          members.length > 0 ? `, leads ${String(members)}` : ''
+        }`
+    )
+    this.#group.tell(invariant =>
+      invariant.joined?.({ group, generation, memberId, leader, members, answeredMs: world.nowMs })
+    )
     const before = this.#standing
     const owned = this.#partitions
     this.#standing = { generation, memberId }
     this.#partitions = []
     this.generations++
     // What was still to be sent for the partitions that it had comes late now.
-    if (this.#options.isMute !== true && before.generation >= 0 && owned.length > 0 && this.#client.chance.next() < 0.5) this.#group.commit(before, owned, () => this.#sync(members))
+    if (
+      this.#options.isMute !== true && before.generation >= 0 && owned.length > 0 && this.#client.chance.next() < 0.5
+    ) this.#group.commit(before, owned, () => this.#sync(members))
     else this.#sync(members)
   }
 
   #sync (members: readonly string[]): void {
     const { generation, memberId } = this.#standing
     const { group } = this.#group
-    this.#group.ask(syncGroup, syncVersion, () => ({
-      groupId: group, generationId: generation, memberId, protocolType: protocol.type, protocolName: protocol.name, assignments: this.#share(members)
-    }), ({ errorCode }) => errorCode, response => {
-      if (response?.errorCode !== ErrorCode.NONE) return this.#refused(response?.errorCode)
-      this.#partitions = [...response.assignment]
-      this.#client.world.note('assigned', 0, () => `${this.#client.name}: ${String(this.#partitions)} in generation ${generation} of ${group}`)
-      this.#group.tell(invariant => invariant.assigned?.({ group, generation, memberId, partitions: this.#partitions }))
-      if (this.#partitions.length === 0 || this.#options.isMute === true) return this.#next()
-      this.#group.fetch(this.#partitions, () => this.#next())
-    }, joinMs)
+    this.#group.ask(
+      syncGroup,
+      syncVersion,
+      () => ({
+        groupId: group,
+        generationId: generation,
+        memberId,
+        protocolType: protocol.type,
+        protocolName: protocol.name,
+        assignments: this.#share(members)
+      }),
+      ({ errorCode }) => errorCode,
+      response => {
+        if (response?.errorCode !== ErrorCode.NONE) return this.#refused(response?.errorCode)
+        this.#partitions = [...response.assignment]
+        this.#client.world.note(
+          'assigned',
+          0,
+          () => `${this.#client.name}: ${String(this.#partitions)} in generation ${generation} of ${group}`
+        )
+        this.#group.tell(invariant =>
+          invariant.assigned?.({ group, generation, memberId, partitions: this.#partitions })
+        )
+        if (this.#partitions.length === 0 || this.#options.isMute === true) return this.#next()
+        this.#group.fetch(this.#partitions, () => this.#next())
+      },
+      joinMs
+    )
   }
 
   /** Another time the same members get other partitions: two assignments of one generation would show. */
   #share (members: readonly string[]): Array<{ memberId: string, assignment: Uint8Array }> {
     const first = this.#client.below(Math.max(members.length, 1))
     const partitions = Array.from({ length: this.#options.partitions }, (_, partition) => partition)
-    return members.map((memberId, at) => ({ memberId, assignment: Uint8Array.from(partitions.filter(partition => (partition + first) % members.length === at)) }))
+    return members.map((memberId, at) => ({
+      memberId,
+      assignment: Uint8Array.from(partitions.filter(partition => (partition + first) % members.length === at))
+    }))
   }
 
   // ---- in a generation
@@ -159,8 +211,13 @@ export class GroupMember {
 
   #heartbeat (): void {
     const { generation, memberId } = this.#standing
-    this.#group.ask(heartbeat, heartbeatVersion, () => ({ groupId: this.#group.group, generationId: generation, memberId }), ({ errorCode }) => errorCode,
-      response => this.#taken(response?.errorCode))
+    this.#group.ask(
+      heartbeat,
+      heartbeatVersion,
+      () => ({ groupId: this.#group.group, generationId: generation, memberId }),
+      ({ errorCode }) => errorCode,
+      response => this.#taken(response?.errorCode)
+    )
   }
 
   #taken (errorCode: number | undefined): void {
@@ -175,8 +232,13 @@ export class GroupMember {
 
   #leave (): void {
     const { memberId } = this.#standing
-    this.#group.ask(leaveGroup, leaveVersion, () => ({ groupId: this.#group.group, members: [{ memberId, groupInstanceId: null }] }), ({ errorCode }) => errorCode,
-      () => this.#later(() => this.#begin(), this.#options.pauseMs))
+    this.#group.ask(
+      leaveGroup,
+      leaveVersion,
+      () => ({ groupId: this.#group.group, members: [{ memberId, groupInstanceId: null }] }),
+      ({ errorCode }) => errorCode,
+      () => this.#later(() => this.#begin(), this.#options.pauseMs)
+    )
   }
 
   /** As a process that knows nothing of the one before. */
@@ -190,16 +252,23 @@ export class GroupMember {
   #refused (errorCode: number | undefined): void {
     this.isSettled = false
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) this.#standing = { ...this.#standing, memberId: '' }
-    if (!isExpected(errorCode)) this.#client.world.violate('GroupGoesOn', `${this.#client.name} was told ${errorCode}, with which a consumer gives up`)
+    if (!isExpected(errorCode)) {
+      this.#client.world.violate(
+        'GroupGoesOn',
+        `${this.#client.name} was told ${errorCode}, with which a consumer gives up`
+      )
+    }
     this.#later(() => this.#join(), errorCode === ErrorCode.MEMBER_ID_REQUIRED ? 0 : retryMs)
   }
 }
 
 function isFromOld (errorCode: number | undefined): boolean {
-  return errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.ILLEGAL_GENERATION || errorCode === ErrorCode.REBALANCE_IN_PROGRESS
+  return errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.ILLEGAL_GENERATION ||
+    errorCode === ErrorCode.REBALANCE_IN_PROGRESS
 }
 
 function isExpected (errorCode: number | undefined): boolean {
-  return errorCode === undefined || isFromOld(errorCode) || errorCode === ErrorCode.MEMBER_ID_REQUIRED || errorCode === ErrorCode.NOT_COORDINATOR ||
+  return errorCode === undefined || isFromOld(errorCode) || errorCode === ErrorCode.MEMBER_ID_REQUIRED ||
+    errorCode === ErrorCode.NOT_COORDINATOR ||
     errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE || errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 }

@@ -34,9 +34,15 @@ export class Groups {
     this.#partitions = Array.from({ length: partitions }, (_, partition) => partition)
     this.#pauseMs = pauseMs
     const names = Array.from({ length: groups }, (_, group) => `${name} group ${group}`)
-    this.#members = names.flatMap(group => Array.from({ length: members }, (_, member) =>
-      new GroupMember({ ...common, client: client(`${group}-member-${member}`), group })))
-    this.#outsiders = [...names, `${name} alone`].map(group => new GroupClient({ client: client(`${group}-outsider`), group, tell, nextOffset }))
+    this.#members = names.flatMap(group =>
+      Array.from(
+        { length: members },
+        (_, member) => new GroupMember({ ...common, client: client(`${group}-member-${member}`), group })
+      )
+    )
+    this.#outsiders = [...names, `${name} alone`].map(group =>
+      new GroupClient({ client: client(`${group}-outsider`), group, tell, nextOffset })
+    )
     this.#unread = this.#outsiders.length
   }
 

@@ -59,7 +59,9 @@ export class HalfMessages {
     this.#stopped = true
   }
 
-  get isIdle (): boolean { return this.#open === 0 }
+  get isIdle (): boolean {
+    return this.#open === 0
+  }
 
   #next (): void {
     const client = this.#client
@@ -78,18 +80,35 @@ export class HalfMessages {
     const place = messages.placeOf(partition)
     const leader = client.leaderOf(partition)
     if (leader === undefined) return client.refresh(() => {})
-    const made = Array.from({ length: 1 + client.below(preparedMax) }, (_, i): HalfMessage => ({ number: this.all.length + i, place, offset: -1 }))
+    const made = Array.from({ length: 1 + client.below(preparedMax) }, (_, i): HalfMessage => ({
+      number: this.all.length + i,
+      place,
+      offset: -1
+    }))
     this.all.push(...made)
     const records = made.map(({ number }) => ({
       value: `${textOfHalf(number)} ${'x'.repeat(client.below(valueBytesMax))}`,
-      headers: [{ key: 'ringmq-transaction', value: `sim/${number}` }, { key: 'ringmq-check-after-ms', value: String(client.below(5000)) }]
+      headers: [
+        { key: 'ringmq-transaction', value: `sim/${number}` },
+        { key: 'ringmq-check-after-ms', value: String(client.below(5000)) }
+      ]
     }))
     const batch = buildBatch({ records, timestamp: Math.floor(beginningMs + client.world.nowMs) })
     this.#open++
-    client.call(leader, halfPrepare, 0, { timeoutMs, topics: [{ name: client.topic, partitions: [{ index: partition, records: batch }] }] }, response => {
+    client.call(leader, halfPrepare, 0, {
+      timeoutMs,
+      topics: [{ name: client.topic, partitions: [{ index: partition, records: batch }] }]
+    }, response => {
       this.#open--
       const answer = response?.topics[0]?.partitions[0]
-      client.world.note('prepared', leader.number, () => `${client.name}: ${made.map(({ number }) => number).join(' ')} at ${answer?.baseOffset} of ${client.topic}/${partition}: ${answer?.errorCode ?? 'no answer'}`)
+      client.world.note(
+        'prepared',
+        leader.number,
+        () =>
+          `${client.name}: ${
+            made.map(({ number }) => number).join(' ')
+          } at ${answer?.baseOffset} of ${client.topic}/${partition}: ${answer?.errorCode ?? 'no answer'}`
+      )
       ledger.count(answer === undefined ? 'unknown' : answer.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
       if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(() => {})
       for (const [i, half] of made.entries()) half.offset = answer.baseOffset + i
@@ -101,17 +120,35 @@ export class HalfMessages {
     const leader = client.leaderOf(partition)
     if (leader === undefined) return client.refresh(() => {})
     const api = client.chance.next() < 0.6 ? halfCommit : halfRollback
-    const names = halves.map(({ number, offset }) => offset === -1 || client.chance.next() < 0.3 ? { ownId: `sim/${number}` } : { offset })
+    const names = halves.map(({ number, offset }) =>
+      offset === -1 || client.chance.next() < 0.3 ? { ownId: `sim/${number}` } : { offset }
+    )
     this.#open++
-    client.call(leader, api, 0, { topics: [{ name: client.topic, partitions: [{ index: partition, messages: names }] }] }, response => {
+    client.call(leader, api, 0, {
+      topics: [{ name: client.topic, partitions: [{ index: partition, messages: names }] }]
+    }, response => {
       this.#open--
       const answer = response?.topics[0]?.partitions[0]
       ledger.count(answer === undefined ? 'unknown' : answer.errorCode === ErrorCode.NONE ? 'ok' : 'failed')
       if (answer?.errorCode !== ErrorCode.NONE) return client.refresh(() => {})
       for (const [i, { errorCode, state, deliveredOffset }] of answer.messages.entries()) {
         const half = halves[i]!
-        client.world.note('decided', leader.number, () => `${client.name}: ${api.name} of ${half.number} at ${half.offset} of ${client.topic}/${partition}: state ${state}, offset ${deliveredOffset}, error ${errorCode}`)
-        if (errorCode === ErrorCode.NONE) tell(invariant => invariant.halfDecided?.({ half, state: state as PendingStatus, deliveredOffset, mayBeForgotten: messages.mayForget(partition) || !('offset' in names[i]!) }))
+        client.world.note(
+          'decided',
+          leader.number,
+          () =>
+            `${client.name}: ${api.name} of ${half.number} at ${half.offset} of ${client.topic}/${partition}: state ${state}, offset ${deliveredOffset}, error ${errorCode}`
+        )
+        if (errorCode === ErrorCode.NONE) {
+          tell(invariant =>
+            invariant.halfDecided?.({
+              half,
+              state: state as PendingStatus,
+              deliveredOffset,
+              mayBeForgotten: messages.mayForget(partition) || !('offset' in names[i]!)
+            })
+          )
+        }
       }
     })
   }
@@ -120,11 +157,17 @@ export class HalfMessages {
   #poll (): void {
     const { poller, partition } = this.#options
     if (this.#stopped) return
-    const again = (): void => { poller.later(this.#options.pauseMs, () => this.#poll()) }
+    const again = (): void => {
+      poller.later(this.#options.pauseMs, () => this.#poll())
+    }
     const leader = poller.leaderOf(partition)
     if (leader === undefined) return poller.refresh(again)
     this.#open++
-    poller.call(leader, halfCheck, 0, { groupId: 'sim', maxWaitMs: pollMs, topics: [{ name: poller.topic, partitions: [{ index: partition }] }] }, response => {
+    poller.call(leader, halfCheck, 0, {
+      groupId: 'sim',
+      maxWaitMs: pollMs,
+      topics: [{ name: poller.topic, partitions: [{ index: partition }] }]
+    }, response => {
       this.#open--
       const answer = response?.topics[0]?.partitions[0]
       if (answer?.errorCode !== ErrorCode.NONE) return poller.refresh(again)

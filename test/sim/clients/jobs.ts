@@ -70,19 +70,25 @@ export class Jobs {
     this.#taken = 0
   }
 
-  get takesWrites (): boolean { return this.#taken > 0 }
+  get takesWrites (): boolean {
+    return this.#taken > 0
+  }
 
   stop (): void {
     this.#stopped = true
   }
 
-  get isIdle (): boolean { return this.#open === 0 }
+  get isIdle (): boolean {
+    return this.#open === 0
+  }
 
   // ---- at work
 
   #put (client: SimClient): void {
     if (this.#stopped) return
-    const again = (): void => { client.later(this.#options.shape.pauseMs * 2 * client.chance.next(), () => this.#put(client)) }
+    const again = (): void => {
+      client.later(this.#options.shape.pauseMs * 2 * client.chance.next(), () => this.#put(client))
+    }
     const jobs = Array.from({ length: 1 + client.below(putMax) }, () => ({
       tube: tubes[client.below(tubes.length)]!,
       priority: client.below(4),
@@ -101,7 +107,14 @@ export class Jobs {
         tell(invariant => invariant.jobsStored?.({ place, ids: ids.filter((_, index) => !known.includes(index)) }))
         for (const [index, { tube, ownId }] of jobs.entries()) {
           if (ownId === '') continue
-          const stored = { place, ownId: `${tube} ${ownId}`, id: ids[index]!, isKnown: known.includes(index), askedMs, atMs: client.world.nowMs }
+          const stored = {
+            place,
+            ownId: `${tube} ${ownId}`,
+            id: ids[index]!,
+            isKnown: known.includes(index),
+            askedMs,
+            atMs: client.world.nowMs
+          }
           tell(invariant => invariant.ownJobStored?.(stored))
         }
       }
@@ -111,20 +124,35 @@ export class Jobs {
 
   #work (client: SimClient, token = 0): void {
     if (this.#stopped) return
-    const again = (): void => { client.later(this.#options.shape.pauseMs * client.chance.next(), () => this.#work(client)) }
-    this.#reserve(client, token === 0 ? this.#nextToken() : token, 1 + client.below(reserveMax), waitMs, (held, token) => {
-      // Whoever was not answered may ask again, and gets the same jobs.
-      if (held === undefined) return client.refresh(() => client.chance.next() < 0.7 ? this.#work(client, token) : this.#work(client))
-      for (const job of held) client.later(3000 * client.chance.next() ** 2, () => this.#decide(client, job))
-      again()
-    })
+    const again = (): void => {
+      client.later(this.#options.shape.pauseMs * client.chance.next(), () => this.#work(client))
+    }
+    this.#reserve(
+      client,
+      token === 0 ? this.#nextToken() : token,
+      1 + client.below(reserveMax),
+      waitMs,
+      (held, token) => {
+        // Whoever was not answered may ask again, and gets the same jobs.
+        if (held === undefined) {
+          return client.refresh(() => client.chance.next() < 0.7 ? this.#work(client, token) : this.#work(client))
+        }
+        for (const job of held) client.later(3000 * client.chance.next() ** 2, () => this.#decide(client, job))
+        again()
+      }
+    )
   }
 
   #decide (client: SimClient, held: JobHeld): void {
     const kind = client.below(10)
     if (kind < 5) this.#delete(client, held)
-    else if (kind < 7) this.#finish(client, held, { to: to.ready, delayMs: client.below(2) * client.below(2000), priority: client.below(5) - 1 })
-    else if (kind === 7) this.#finish(client, held, { to: to.buried })
+    else if (kind < 7) {
+      this.#finish(client, held, {
+        to: to.ready,
+        delayMs: client.below(2) * client.below(2000),
+        priority: client.below(5) - 1
+      })
+    } else if (kind === 7) this.#finish(client, held, { to: to.buried })
     else if (kind === 8) {
       const askedMs = client.world.nowMs
       this.#finish(client, held, { to: to.extended }, isDone => {
@@ -138,7 +166,16 @@ export class Jobs {
   #delete (client: SimClient, held: JobHeld, done: () => void = () => {}): void {
     const askedMs = client.world.nowMs
     this.#finish(client, held, { to: to.deleted }, isDone => {
-      this.#options.tell(invariant => invariant.jobDeleted?.({ place: held.place, id: held.id, token: held.token, isDone, askedMs, atMs: client.world.nowMs }))
+      this.#options.tell(invariant =>
+        invariant.jobDeleted?.({
+          place: held.place,
+          id: held.id,
+          token: held.token,
+          isDone,
+          askedMs,
+          atMs: client.world.nowMs
+        })
+      )
       done()
     })
   }
@@ -150,7 +187,9 @@ export class Jobs {
     const tube = tubes[first.below(tubes.length)]!
     const pauses = first.chance.next() < 0.25
     let open = this.#keepers.length
-    const done = (): void => { if (--open === 0) first.later(4 * this.#options.shape.pauseMs, () => this.#keep()) }
+    const done = (): void => {
+      if (--open === 0) first.later(4 * this.#options.shape.pauseMs, () => this.#keep())
+    }
     for (const client of this.#keepers) {
       if (pauses) this.#pause(client, tube, done)
       else this.#call(client, jobTubes, { tube, kick: 1 + client.below(5) }, done)
@@ -172,22 +211,34 @@ export class Jobs {
   /** Takes and deletes whatever there is. */
   finish (): void {
     const client = this.#last
-    const next = (): void => { client.later(50, () => this.finish()) }
+    const next = (): void => {
+      client.later(50, () => this.finish())
+    }
     const kick = (left: readonly string[], then: () => void): void => {
       if (left.length === 0) return then()
-      this.#call(client, jobTubes, { tube: left[0]!, pauseMs: 0 }, () => this.#call(client, jobTubes, { tube: left[0]!, kick: 1000 }, () => kick(left.slice(1), then)))
+      this.#call(
+        client,
+        jobTubes,
+        { tube: left[0]!, pauseMs: 0 },
+        () => this.#call(client, jobTubes, { tube: left[0]!, kick: 1000 }, () => kick(left.slice(1), then))
+      )
     }
     kick(tubes, () => this.#reserve(client, this.#nextToken(), 100, 100, held => {
       if (held === undefined) return client.refresh(next)
       let open = held.length
       if (open === 0) return this.#look(next)
-      for (const job of held) this.#delete(client, job, () => { if (--open === 0) next() })
+      for (const job of held) {
+        this.#delete(client, job, () => {
+          if (--open === 0) next()
+        })
+      }
     }))
   }
 
   #look (next: () => void): void {
     this.#call(this.#last, jobTubes, {}, answer => {
-      const isEmpty = answer?.errorCode === ErrorCode.NONE && answer.tubes.every(({ ready, delayed, reserved, buried }) => ready + delayed + reserved + buried === 0)
+      const isEmpty = answer?.errorCode === ErrorCode.NONE &&
+        answer.tubes.every(({ ready, delayed, reserved, buried }) => ready + delayed + reserved + buried === 0)
       if (!isEmpty) return next()
       this.areDone = true
       this.#options.tell(invariant => invariant.jobsEnded?.({ place: this.#options.name }))
@@ -196,10 +247,18 @@ export class Jobs {
 
   // ---- how it asks
 
-  #nextToken (): number { return ++this.#token }
+  #nextToken (): number {
+    return ++this.#token
+  }
 
   /** @param done  undefined: nobody knows whether jobs are reserved */
-  #reserve (client: SimClient, token: number, limit: number, maxWaitMs: number, done: (held: JobHeld[] | undefined, token: number) => void): void {
+  #reserve (
+    client: SimClient,
+    token: number,
+    limit: number,
+    maxWaitMs: number,
+    done: (held: JobHeld[] | undefined, token: number) => void
+  ): void {
     const askedMs = client.world.nowMs
     this.#call(client, jobReserve, { tubes, limit, token, maxWaitMs }, answer => {
       if (answer?.errorCode !== ErrorCode.NONE) return done(undefined, token)
@@ -215,13 +274,22 @@ export class Jobs {
         ttrMs: ttrMs * clockShare,
         untilMs: askedMs + ttrMs * clockShare
       }))
-      client.world.note('jobs', 0, () => `${client.name}: has ${held.map(({ id }) => id).join(' ')} with token ${token}`)
+      client.world.note(
+        'jobs',
+        0,
+        () => `${client.name}: has ${held.map(({ id }) => id).join(' ')} with token ${token}`
+      )
       for (const job of held) this.#options.tell(invariant => invariant.jobHeld?.(job))
       done(held, token)
     })
   }
 
-  #finish (client: SimClient, held: JobHeld, what: { readonly to: number, readonly delayMs?: number, readonly priority?: number }, done: (isDone: boolean | undefined) => void = () => {}): void {
+  #finish (
+    client: SimClient,
+    held: JobHeld,
+    what: { readonly to: number, readonly delayMs?: number, readonly priority?: number },
+    done: (isDone: boolean | undefined) => void = () => {}
+  ): void {
     const { id, token } = held
     // From now on another one may have it.
     if (what.to !== to.extended) held.untilMs = Math.min(held.untilMs, client.world.nowMs)
@@ -233,7 +301,12 @@ export class Jobs {
     })
   }
 
-  #call<A extends AnyApi> (client: SimClient, api: A, request: RequestToWrite<A>, done: (answer: Answer<A>) => void): void {
+  #call<A extends AnyApi> (
+    client: SimClient,
+    api: A,
+    request: RequestToWrite<A>,
+    done: (answer: Answer<A>) => void
+  ): void {
     const leader = client.leaderOf(0) ?? client.anyServer()
     this.#open++
     client.call(leader, api, 0, request, answer => {

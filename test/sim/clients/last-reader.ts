@@ -55,7 +55,10 @@ export class LastReader {
       minBytes: 0,
       maxBytes: bytesMax,
       isolationLevel,
-      topics: [{ name: client.topic, partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax }] }]
+      topics: [{
+        name: client.topic,
+        partitions: [{ index: partition, fetchOffset: from, partitionMaxBytes: bytesMax }]
+      }]
     }, response => {
       const answer = response?.topics[0]?.partitions[0]
       if (answer === undefined || answer.errorCode !== ErrorCode.NONE) return again()

@@ -72,12 +72,20 @@ export class Ledger {
 
   /** A producer's next batch was refused as if one before it were missing. */
   sequenceLost (who: string, where: Place): void {
-    this.#broken('SequencesKept', `${who}: everything before it was acknowledged, and broker ${where.broker} does not know it`, where)
+    this.#broken(
+      'SequencesKept',
+      `${who}: everything before it was acknowledged, and broker ${where.broker} does not know it`,
+      where
+    )
   }
 
   /** A reader's place, behind what it has read, is said not to be in the log. */
   outOfRange (who: string, where: Place): void {
-    this.#broken('ReadsStay', `${who}: out of range at broker ${where.broker}, though everything before was read`, where)
+    this.#broken(
+      'ReadsStay',
+      `${who}: out of range at broker ${where.broker}, though everything before was read`,
+      where
+    )
   }
 
   #broken (invariant: string, message: string, where: Place): void {

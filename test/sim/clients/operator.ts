@@ -71,19 +71,34 @@ export class Operator {
   #reassign (): void {
     const { partitions, replicasMin, replicasMax } = this.#options
     const client = this.#client
-    const nodes = [...client.nodeIds].map(id => ({ id, at: client.chance.next() })).sort((a, b) => a.at - b.at).map(({ id }) => id)
+    const nodes = [...client.nodeIds].map(id => ({ id, at: client.chance.next() })).sort((a, b) => a.at - b.at).map((
+      { id }
+    ) => id)
     const replicas = nodes.slice(0, replicasMin + client.below(replicasMax - replicasMin + 1))
     if (replicas.length === 0) return this.#settled(undefined)
-    const request = { timeoutMs, topics: [{ name: client.topic, partitions: [{ index: partitions[client.below(partitions.length)]!, replicas }] }] }
+    const request = {
+      timeoutMs,
+      topics: [{ name: client.topic, partitions: [{ index: partitions[client.below(partitions.length)]!, replicas }] }]
+    }
     client.call(client.anyServer(), alterPartitionReassignments, 1, request, response => {
-      this.#settled(response === undefined ? undefined : response.errorCode !== 0 ? response.errorCode : response.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.NONE)
+      this.#settled(
+        response === undefined
+          ? undefined
+          : response.errorCode !== 0
+          ? response.errorCode
+          : response.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.NONE
+      )
     })
   }
 
   #elect (): void {
     const { partitions } = this.#options
     const client = this.#client
-    const request = { electionType: 0, topics: [{ name: client.topic, partitions: [partitions[client.below(partitions.length)]!] }], timeoutMs }
+    const request = {
+      electionType: 0,
+      topics: [{ name: client.topic, partitions: [partitions[client.below(partitions.length)]!] }],
+      timeoutMs
+    }
     client.call(client.anyServer(), electLeaders, 2, request, response => this.#settled(response?.errorCode))
   }
 
@@ -92,10 +107,23 @@ export class Operator {
     const client = this.#client
     const name = sideTopics[client.below(sideTopics.length)]!
     if (client.chance.next() < 0.3) {
-      const request = { topics: [{ name, count: 1 + client.below(4), assignments: null }], timeoutMs, validateOnly: false }
-      return client.call(client.anyServer(), createPartitions, 3, request, response => this.#settled(response?.results[0]?.errorCode))
+      const request = {
+        topics: [{ name, count: 1 + client.below(4), assignments: null }],
+        timeoutMs,
+        validateOnly: false
+      }
+      return client.call(
+        client.anyServer(),
+        createPartitions,
+        3,
+        request,
+        response => this.#settled(response?.results[0]?.errorCode)
+      )
     }
-    const request = { topics: [{ name, numPartitions: 1 + client.below(2), replicationFactor: 1 + client.below(replicasMax) }], timeoutMs }
+    const request = {
+      topics: [{ name, numPartitions: 1 + client.below(2), replicationFactor: 1 + client.below(replicasMax) }],
+      timeoutMs
+    }
     client.call(client.anyServer(), createTopics, 7, request, response => this.#settled(response?.topics[0]?.errorCode))
   }
 
@@ -108,13 +136,25 @@ export class Operator {
   #configure (): void {
     const client = this.#client
     const value = String(65536 * (1 + client.below(4)))
-    const resources = [{ resourceType: resourceTopic, resourceName: client.topic, configs: [{ name: 'segment.bytes', configOperation: setConfig, value }] }]
-    client.call(client.anyServer(), incrementalAlterConfigs, 1, { resources, validateOnly: false }, response => this.#settled(response?.resources[0]?.errorCode))
+    const resources = [{
+      resourceType: resourceTopic,
+      resourceName: client.topic,
+      configs: [{ name: 'segment.bytes', configOperation: setConfig, value }]
+    }]
+    client.call(
+      client.anyServer(),
+      incrementalAlterConfigs,
+      1,
+      { resources, validateOnly: false },
+      response => this.#settled(response?.resources[0]?.errorCode)
+    )
   }
 
   #settled (errorCode: number | undefined): void {
     const { ledger, changes } = this.#options
-    if (changes === 'all') ledger.count(errorCode === undefined ? 'unknown' : errorCode === ErrorCode.NONE ? 'ok' : 'failed')
+    if (changes === 'all') {
+      ledger.count(errorCode === undefined ? 'unknown' : errorCode === ErrorCode.NONE ? 'ok' : 'failed')
+    }
     // Node ids and leaders are looked up anew, for the next change.
     this.#client.refresh(() => this.#later())
   }

@@ -91,7 +91,10 @@ export class Producer {
     if (this.#stopped) return
     const { idempotent } = this.#options
     if (!idempotent) return this.#begin(-1, -1)
-    this.#client.call(this.#client.anyServer(), initProducerId, initVersion, { transactionalId: null, transactionTimeoutMs: 60_000 }, response => {
+    this.#client.call(this.#client.anyServer(), initProducerId, initVersion, {
+      transactionalId: null,
+      transactionTimeoutMs: 60_000
+    }, response => {
       this.#options.ledger.count(response === undefined ? 'unknown' : response.errorCode === 0 ? 'ok' : 'failed')
       if (response?.errorCode === 0) this.#begin(response.producerId, response.producerEpoch)
       else this.#client.later(retryMs, () => this.#introduce())
@@ -173,7 +176,16 @@ class Identity {
       baseSequence: sequence
     })
     const batch: Batch = {
-      producer: this.#number, partition, first, count, sequence, bytes, startMs: client.world.nowMs, sent: false, done: false, patience: client.later(deliveryMs, () => this.#giveUp())
+      producer: this.#number,
+      partition,
+      first,
+      count,
+      sequence,
+      bytes,
+      startMs: client.world.nowMs,
+      sent: false,
+      done: false,
+      patience: client.later(deliveryMs, () => this.#giveUp())
     }
     lane.push(batch)
     this.#pump(partition)
@@ -190,12 +202,22 @@ class Identity {
       if (batch.sent) continue
       batch.sent = true
       const { acks, deliveryMs } = this.#options
-      const request = { acks, timeoutMs: Math.min(deliveryMs, 3000), topics: [{ name: this.#client.topic, partitions: [{ index: partition, records: batch.bytes }] }] }
+      const request = {
+        acks,
+        timeoutMs: Math.min(deliveryMs, 3000),
+        topics: [{ name: this.#client.topic, partitions: [{ index: partition, records: batch.bytes }] }]
+      }
       if (acks === 0) {
         this.#client.send(leader, produce, produceVersion, request)
         this.#settle(batch, 'info', -1)
       } else {
-        this.#client.call(leader, produce, produceVersion, request, response => this.#answered(batch, response?.topics[0]?.partitions[0], leader.number))
+        this.#client.call(
+          leader,
+          produce,
+          produceVersion,
+          request,
+          response => this.#answered(batch, response?.topics[0]?.partitions[0], leader.number)
+        )
       }
     }
   }
@@ -212,22 +234,40 @@ class Identity {
     const mayRepeat = this.#producerId >= 0 || this.#options.deduplicated === true
     switch (answer?.errorCode) {
       case ErrorCode.NONE:
-        this.#client.world.note('acknowledged', broker, () => `${batch.producer}:${batch.first} and ${batch.count - 1} more at ${answer.baseOffset} of ${this.#client.topic}/${batch.partition}`)
-        if (this.#options.acks === -1) this.#options.ledger.acknowledged(this.#client.topicId, batch.partition, { baseOffset: answer.baseOffset, crc: crcOf(batch.bytes, 0) })
+        this.#client.world.note(
+          'acknowledged',
+          broker,
+          () =>
+            `${batch.producer}:${batch.first} and ${
+              batch.count - 1
+            } more at ${answer.baseOffset} of ${this.#client.topic}/${batch.partition}`
+        )
+        if (this.#options.acks === -1) {
+          this.#options.ledger.acknowledged(this.#client.topicId, batch.partition, {
+            baseOffset: answer.baseOffset,
+            crc: crcOf(batch.bytes, 0)
+          })
+        }
         return this.#settle(batch, this.#options.ledger.trusts(this.#options.acks) ? 'ok' : 'info', answer.baseOffset)
-      case ErrorCode.DUPLICATE_SEQUENCE_NUMBER: return this.#settle(batch, 'ok', -1)
+      case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
+        return this.#settle(batch, 'ok', -1)
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
         // One before it is on its way again. The first in line has none before it: what was acknowledged is gone.
         if (this.#lanes[batch.partition]![0] !== batch) break
         this.#options.ledger.sequenceLost(`${this.#client.name} at ${batch.sequence} of partition ${batch.partition}`, {
-          topicId: this.#client.topicId, partition: batch.partition, broker
+          topicId: this.#client.topicId,
+          partition: batch.partition,
+          broker
         })
         return this.#giveUp()
       case ErrorCode.MESSAGE_TOO_LARGE:
       case ErrorCode.CORRUPT_MESSAGE:
       case ErrorCode.INVALID_RECORD:
       case ErrorCode.INVALID_PRODUCER_EPOCH:
-        this.#client.world.violate('SoundBatchTaken', `${this.#client.name} was told ${answer.errorCode} for a sound batch`)
+        this.#client.world.violate(
+          'SoundBatchTaken',
+          `${this.#client.name} was told ${answer.errorCode} for a sound batch`
+        )
         return
       default:
         // No answer, or one that leaves open what became of it: without sequences it must not be sent again.
@@ -248,7 +288,16 @@ class Identity {
 
   #note ({ producer, partition, first, count, startMs }: Batch, outcome: 'ok' | 'info', offset: number): void {
     const { ledger, keys } = this.#options
-    ledger.send({ producer, key: keys[partition]!, first, count, start: startMs, end: this.#client.world.nowMs, outcome, offset })
+    ledger.send({
+      producer,
+      key: keys[partition]!,
+      first,
+      count,
+      start: startMs,
+      end: this.#client.world.nowMs,
+      outcome,
+      offset
+    })
   }
 
   /** Nobody knows what became of a batch: all that is under way is left to its fate. */

@@ -102,10 +102,17 @@ export class Pruner {
       if (leader === undefined) return this.look()
       // A deletion that is answered while the question is on its way need not be in the answer.
       const deleted = this.#deleted
-      client.call(leader, listOffsets, 5, { topics: [{ name: client.topic, partitions: [{ index: 0, timestamp: earliest }] }] }, response => {
+      client.call(leader, listOffsets, 5, {
+        topics: [{ name: client.topic, partitions: [{ index: 0, timestamp: earliest }] }]
+      }, response => {
         const answer = response?.topics[0]?.partitions[0]
         if (answer?.errorCode !== ErrorCode.NONE) return this.look()
-        if (answer.offset < deleted) client.world.violate('DeletedStaysDeleted', `${client.topic} begins at offset ${answer.offset}, and all below ${deleted} was deleted`)
+        if (answer.offset < deleted) {
+          client.world.violate(
+            'DeletedStaysDeleted',
+            `${client.topic} begins at offset ${answer.offset}, and all below ${deleted} was deleted`
+          )
+        }
         this.done = true
       })
     })

@@ -91,7 +91,14 @@ export class SimClient {
   }
 
   /** Asks one broker; `done` is called exactly once, never within this call. */
-  call<A extends AnyApi> (server: Server, api: A, version: number, request: RequestToWrite<A>, done: (response: Answer<A>) => void, patienceMs = requestMs): void {
+  call<A extends AnyApi> (
+    server: Server,
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    done: (response: Answer<A>) => void,
+    patienceMs = requestMs
+  ): void {
     let line = this.#lines.get(server)
     if (line === undefined || line.over) this.#lines.set(server, line = new Line(this, this.#net, server))
     line.call(api, version, request, done, patienceMs)
@@ -115,22 +122,43 @@ export class SimClient {
     if (this.#refreshing) return
     this.#refreshing = true
     const asked = this.anyServer()
-    this.call(asked, metadata, metadataVersion, { topics: [{ name: this.topic }], allowAutoTopicCreation: false }, response => {
-      const found = response?.topics[0]
-      if (found !== undefined && found.errorCode === 0) {
-        this.topicId = found.topicId
-        const byId = new Map(response!.brokers.map(({ nodeId, host }) => [nodeId, this.servers.find(server => host === `b${server.number}`)]))
-        this.nodeIds = response!.brokers.map(({ nodeId }) => nodeId)
-        this.#leaders = found.partitions.map(({ leaderId }) => byId.get(leaderId))
-        this.#epochs = found.partitions.map(({ leaderEpoch }) => leaderEpoch)
-        this.world.note('metadata', 0, () => `${this.name} of ${asked.number}: ${found.partitions.map(({ leaderId, leaderEpoch, replicaNodes }) => `${leaderId}@${leaderEpoch} [${replicaNodes.join(' ')}]`).join('  ')}`)
-        this.#replicas = found.partitions.map(({ replicaNodes }) => replicaNodes.map(id => byId.get(id)).filter(server => server !== undefined))
+    this.call(
+      asked,
+      metadata,
+      metadataVersion,
+      { topics: [{ name: this.topic }], allowAutoTopicCreation: false },
+      response => {
+        const found = response?.topics[0]
+        if (found !== undefined && found.errorCode === 0) {
+          this.topicId = found.topicId
+          const byId = new Map(
+            response!.brokers.map((
+              { nodeId, host }
+            ) => [nodeId, this.servers.find(server => host === `b${server.number}`)])
+          )
+          this.nodeIds = response!.brokers.map(({ nodeId }) => nodeId)
+          this.#leaders = found.partitions.map(({ leaderId }) => byId.get(leaderId))
+          this.#epochs = found.partitions.map(({ leaderEpoch }) => leaderEpoch)
+          this.world.note(
+            'metadata',
+            0,
+            () =>
+              `${this.name} of ${asked.number}: ${
+                found.partitions.map(({ leaderId, leaderEpoch, replicaNodes }) =>
+                  `${leaderId}@${leaderEpoch} [${replicaNodes.join(' ')}]`
+                ).join('  ')
+              }`
+          )
+          this.#replicas = found.partitions.map(({ replicaNodes }) =>
+            replicaNodes.map(id => byId.get(id)).filter(server => server !== undefined)
+          )
+        }
+        this.later(refreshPauseMs * (0.5 + this.chance.next()), () => {
+          this.#refreshing = false
+          for (const waiter of this.#waiters.splice(0)) waiter()
+        })
       }
-      this.later(refreshPauseMs * (0.5 + this.chance.next()), () => {
-        this.#refreshing = false
-        for (const waiter of this.#waiters.splice(0)) waiter()
-      })
-    })
+    )
   }
 }
 
@@ -150,7 +178,13 @@ class Line {
     this.connection = net.connect(server, { received: bytes => this.#received(bytes), closed: () => this.#end() })
   }
 
-  call<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>, done: (response: Answer<A>) => void, patienceMs: number): void {
+  call<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    done: (response: Answer<A>) => void,
+    patienceMs: number
+  ): void {
     const correlationId = this.send(api, version, request)
     const patience = this.#client.later(patienceMs, () => {
       this.connection.close()
@@ -181,10 +215,15 @@ class Line {
 
   #answer (frame: Uint8Array): void {
     const pending = this.#pending.shift()
-    if (pending === undefined) return this.#client.world.violate('AnswersInOrder', `${this.#client.name} got an answer that it did not ask for`)
+    if (pending === undefined) {
+      return this.#client.world.violate('AnswersInOrder', `${this.#client.name} got an answer that it did not ask for`)
+    }
     const { correlationId, response } = readResponse(new Reader(frame), pending.api, pending.version)
     if (correlationId !== pending.correlationId) {
-      return this.#client.world.violate('AnswersInOrder', `${this.#client.name} got answer ${correlationId} where ${pending.correlationId} was due`)
+      return this.#client.world.violate(
+        'AnswersInOrder',
+        `${this.#client.name} got answer ${correlationId} where ${pending.correlationId} was due`
+      )
     }
     pending.patience.work = undefined
     pending.done(response)

@@ -35,7 +35,11 @@ export class SlotAsker {
     const asked = Array.from({ length: 1 + client.below(askedMax) }, () => client.below(slots))
     client.call(client.anyServer(), orderedSlots, 0, { name: client.topic, slots: asked }, response => {
       if (response?.errorCode === ErrorCode.NONE) {
-        for (const [i, slot] of asked.entries()) this.#tell(invariant => invariant.slotTold?.({ topic: client.topic, slot, partition: response.partitions[i]!, who: client.name }))
+        for (const [i, slot] of asked.entries()) {
+          this.#tell(invariant =>
+            invariant.slotTold?.({ topic: client.topic, slot, partition: response.partitions[i]!, who: client.name })
+          )
+        }
       }
       this.start()
     })

@@ -70,7 +70,9 @@ export class TransactionBatches {
     this.#lanes = options.keys.map(() => [])
   }
 
-  get underWay (): number { return this.#lanes.reduce((sum, lane) => sum + lane.length, 0) }
+  get underWay (): number {
+    return this.#lanes.reduce((sum, lane) => sum + lane.length, 0)
+  }
 
   /** @returns the number of its first record */
   send (partition: number, count: number): number {
@@ -88,7 +90,15 @@ export class TransactionBatches {
       baseSequence: sequences[partition]!
     })
     sequences[partition]! += count
-    this.#lanes[partition]!.push({ partition, first, count, bytes, startMs: client.world.nowMs, sent: false, patience: client.later(deliveryMs, () => this.#fail(undefined)) })
+    this.#lanes[partition]!.push({
+      partition,
+      first,
+      count,
+      bytes,
+      startMs: client.world.nowMs,
+      sent: false,
+      patience: client.later(deliveryMs, () => this.#fail(undefined))
+    })
     this.#pump(partition)
     return first
   }
@@ -112,8 +122,19 @@ export class TransactionBatches {
     for (const batch of this.#lanes[partition]!.slice(0, inFlightMax)) {
       if (batch.sent) continue
       batch.sent = true
-      const request = { transactionalId, acks: -1, timeoutMs, topics: [{ name: client.topic, partitions: [{ index: partition, records: batch.bytes }] }] }
-      client.call(leader, produce, produceVersion, request, response => this.#answered(batch, response?.topics[0]?.partitions[0], leader.number))
+      const request = {
+        transactionalId,
+        acks: -1,
+        timeoutMs,
+        topics: [{ name: client.topic, partitions: [{ index: partition, records: batch.bytes }] }]
+      }
+      client.call(
+        leader,
+        produce,
+        produceVersion,
+        request,
+        response => this.#answered(batch, response?.topics[0]?.partitions[0], leader.number)
+      )
     }
   }
 
@@ -135,14 +156,24 @@ export class TransactionBatches {
     if (this.#isOver || !lane.includes(batch)) return
     switch (answer?.errorCode) {
       case ErrorCode.NONE:
-        client.world.note('acknowledged', broker, () => `${this.#nameOf(batch)} and ${batch.count - 1} more at ${answer.baseOffset} of ${client.topic}/${partition}`)
+        client.world.note(
+          'acknowledged',
+          broker,
+          () =>
+            `${this.#nameOf(batch)} and ${batch.count - 1} more at ${answer.baseOffset} of ${client.topic}/${partition}`
+        )
         ledger.acknowledged(client.topicId, partition, { baseOffset: answer.baseOffset, crc: crcOf(batch.bytes, 0) })
         return this.#settle(batch, answer.baseOffset)
-      case ErrorCode.DUPLICATE_SEQUENCE_NUMBER: return this.#settle(batch, -1)
+      case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
+        return this.#settle(batch, -1)
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
         // One before it is on its way again. The first in line has none before it: what was acknowledged is gone.
         if (lane[0] !== batch) break
-        ledger.sequenceLost(`${client.name} with ${this.#nameOf(batch)} of partition ${partition}`, { topicId: client.topicId, partition, broker })
+        ledger.sequenceLost(`${client.name} with ${this.#nameOf(batch)} of partition ${partition}`, {
+          topicId: client.topicId,
+          partition,
+          broker
+        })
         return this.#fail(undefined)
       case ErrorCode.MESSAGE_TOO_LARGE:
       case ErrorCode.CORRUPT_MESSAGE:
@@ -155,14 +186,20 @@ export class TransactionBatches {
       case ErrorCode.INVALID_TXN_STATE:
       case ErrorCode.INVALID_PRODUCER_ID_MAPPING:
       case ErrorCode.TRANSACTION_ABORTABLE:
-        client.world.note('refused', broker, () => `${this.#nameOf(batch)} of ${client.topic}/${partition}: ${answer.errorCode}`)
+        client.world.note(
+          'refused',
+          broker,
+          () => `${this.#nameOf(batch)} of ${client.topic}/${partition}: ${answer.errorCode}`
+        )
         return this.#fail(answer.errorCode)
     }
     batch.sent = false
     this.#pumpLater(partition)
   }
 
-  #nameOf ({ first }: Batch): string { return `${this.#options.number}:${first}` }
+  #nameOf ({ first }: Batch): string {
+    return `${this.#options.number}:${first}`
+  }
 
   #settle (batch: Batch, offset: number): void {
     batch.patience.work = undefined
@@ -181,6 +218,15 @@ export class TransactionBatches {
 
   #note ({ partition, first, count, startMs }: Batch, offset: number, outcome: 'ok' | 'info' = 'info'): void {
     const { ledger, keys, number } = this.#options
-    ledger.send({ producer: number, key: keys[partition]!, first, count, start: startMs, end: this.#client.world.nowMs, outcome, offset })
+    ledger.send({
+      producer: number,
+      key: keys[partition]!,
+      first,
+      count,
+      start: startMs,
+      end: this.#client.world.nowMs,
+      outcome,
+      offset
+    })
   }
 }

@@ -5,7 +5,10 @@
 import { TransactionalProducer, type TransactionalProducerOptions } from './transactional-producer.ts'
 import type { SimClient } from './sim-client.ts'
 
-type InstanceOptions = Omit<TransactionalProducerOptions, 'client' | 'version' | 'introduced' | 'mayBeReplaced' | 'committedOne' | 'over'>
+type InstanceOptions = Omit<
+  TransactionalProducerOptions,
+  'client' | 'version' | 'introduced' | 'mayBeReplaced' | 'committedOne' | 'over'
+>
 
 export interface TransactionalIdOptions extends InstanceOptions {
   readonly client: (instance: number) => SimClient
@@ -50,7 +53,9 @@ export class TransactionalId {
     for (const instance of this.#instances) instance.stop()
   }
 
-  get isIdle (): boolean { return this.#instances.every(({ isIdle }) => isIdle) }
+  get isIdle (): boolean {
+    return this.#instances.every(({ isIdle }) => isIdle)
+  }
 
   #begin (): void {
     if (this.#stopped) return
@@ -62,10 +67,21 @@ export class TransactionalId {
       client,
       version: client.chance.next() < 0.5 ? 1 : 2,
       // Who has asked after another one got its identity has taken it from that one. Of two that ask at once, either may be the first.
-      introduced: () => { for (const one of this.#instances) if (one.introducedMs < instance.askedMs) one.replace() },
-      mayBeReplaced: () => this.#instances.some(one => one !== instance && one.askedMs < Infinity && one.introducedMs > instance.askedMs),
-      committedOne: () => { this.committed++ },
-      over: () => { if (instance === this.#instances.at(-1)) this.#client.later(retryMs, () => { if (instance === this.#instances.at(-1)) this.#begin() }) }
+      introduced: () => {
+        for (const one of this.#instances) if (one.introducedMs < instance.askedMs) one.replace()
+      },
+      mayBeReplaced: () =>
+        this.#instances.some(one => one !== instance && one.askedMs < Infinity && one.introducedMs > instance.askedMs),
+      committedOne: () => {
+        this.committed++
+      },
+      over: () => {
+        if (instance === this.#instances.at(-1)) {
+          this.#client.later(retryMs, () => {
+            if (instance === this.#instances.at(-1)) this.#begin()
+          })
+        }
+      }
     })
     this.#instances.push(instance)
     instance.start()

@@ -71,15 +71,29 @@ const requestMs = 5000
 
 /** After these it asks again; nobody may know what became of the request. */
 const again = new Set<number | undefined>([
-  undefined, ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.REQUEST_TIMED_OUT,
+  undefined,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+  ErrorCode.REQUEST_TIMED_OUT,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 ])
 
 /** A coordinator that is deposed says this of a request whose entry its successor may still commit. */
-const mayBeDone = new Set<number | undefined>([undefined, ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT])
+const mayBeDone = new Set<number | undefined>([
+  undefined,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.REQUEST_TIMED_OUT
+])
 
 /** Another member of the chain's group has them now. */
-const lostPartitions = new Set<number>([ErrorCode.ILLEGAL_GENERATION, ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.REBALANCE_IN_PROGRESS])
+const lostPartitions = new Set<number>([
+  ErrorCode.ILLEGAL_GENERATION,
+  ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.REBALANCE_IN_PROGRESS
+])
 
 export class TransactionalProducer {
   readonly #options: TransactionalProducerOptions
@@ -125,8 +139,12 @@ export class TransactionalProducer {
     this.#stopped = true
   }
 
-  get isGone (): boolean { return this.#isGone }
-  get isIdle (): boolean { return this.#isGone || (this.#stopped && this.#transaction === undefined) }
+  get isGone (): boolean {
+    return this.#isGone
+  }
+  get isIdle (): boolean {
+    return this.#isGone || (this.#stopped && this.#transaction === undefined)
+  }
 
   /** It does nothing for a while, and goes on as if it had not been away. */
   sleep (ms: number): void {
@@ -163,14 +181,24 @@ export class TransactionalProducer {
     this.#askForIdentity({ producerId, producerEpoch }, () => this.#renew(), () => this.#next())
   }
 
-  #askForIdentity (present: { readonly producerId: number, readonly producerEpoch: number }, retry: () => void, done: () => void): void {
+  #askForIdentity (
+    present: { readonly producerId: number, readonly producerEpoch: number },
+    retry: () => void,
+    done: () => void
+  ): void {
     const { transactionalId, timeoutMs: transactionTimeoutMs } = this.#options
-    this.#ask(initProducerId, this.#versions.init, { transactionalId, transactionTimeoutMs, ...present }, ({ errorCode }) => errorCode, (errorCode, response) => {
-      if (again.has(errorCode)) return this.#later(retryMs, retry)
-      if (errorCode !== ErrorCode.NONE) return this.#stoppedBy(errorCode!)
-      this.#become(response!.producerId, response!.producerEpoch)
-      done()
-    })
+    this.#ask(
+      initProducerId,
+      this.#versions.init,
+      { transactionalId, transactionTimeoutMs, ...present },
+      ({ errorCode }) => errorCode,
+      (errorCode, response) => {
+        if (again.has(errorCode)) return this.#later(retryMs, retry)
+        if (errorCode !== ErrorCode.NONE) return this.#stoppedBy(errorCode!)
+        this.#become(response!.producerId, response!.producerEpoch)
+        done()
+      }
+    )
   }
 
   #become (producerId: number, epoch: number): void {
@@ -205,7 +233,12 @@ export class TransactionalProducer {
     const { committed, batchesMax } = this.#options
     const transaction = this.#transaction = committed.begin(client.name)
     if (this.#isReplaced) committed.decide(transaction, false)
-    client.world.note('begins', 0, () => `${client.name}: transaction ${transaction.number} as ${this.#identity!.producerId}/${this.#identity!.epoch}`)
+    client.world.note(
+      'begins',
+      0,
+      () =>
+        `${client.name}: transaction ${transaction.number} as ${this.#identity!.producerId}/${this.#identity!.epoch}`
+    )
     this.#isCommit = client.chance.next() < 0.7
     this.#batchesLeft = this.#copied === undefined ? 1 + client.below(batchesMax) : this.#copied.values.length
     this.#joined = new Set()
@@ -215,7 +248,9 @@ export class TransactionalProducer {
       identity: this.#identity!,
       produceVersion: this.#versions.produce,
       number: transaction.number,
-      settled: () => { if (this.#batchesLeft === 0) this.#later(this.#hesitationMs, () => this.#complete()) },
+      settled: () => {
+        if (this.#batchesLeft === 0) this.#later(this.#hesitationMs, () => this.#complete())
+      },
       failed: errorCode => this.#refused(errorCode)
     })
     if (this.#batchesLeft === 0) this.#complete()
@@ -235,22 +270,41 @@ export class TransactionalProducer {
     if (source !== undefined) this.#options.committed.copies.set(valueOf(this.#transaction!.number, first), source)
     if (this.#batchesLeft === 0) return
     // Now and then it takes so long that the transaction's time is over.
-    const pauseMs = client.chance.next() < 0.03 / batchCount ? this.#options.timeoutMs * 1.5 : this.#options.pauseMs / batchCount
-    this.#later(pauseMs * client.chance.next(), () => { if (batches === this.#batches) this.#write() })
+    const pauseMs = client.chance.next() < 0.03 / batchCount
+      ? this.#options.timeoutMs * 1.5
+      : this.#options.pauseMs / batchCount
+    this.#later(pauseMs * client.chance.next(), () => {
+      if (batches === this.#batches) this.#write()
+    })
   }
 
   #join (partition: number): void {
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch } = this.#identity!
     const batches = this.#batches
-    const request = { transactionalId, producerId, producerEpoch, topics: [{ name: this.#client.topic, partitions: [partition] }] }
-    this.#ask(addPartitionsToTxn, addVersion, request, ({ topics }) => topics[0]!.partitions[0]!.errorCode, errorCode => {
-      if (batches !== this.#batches) return
-      if (again.has(errorCode)) return this.#later(retryMs, () => { if (batches === this.#batches) this.#join(partition) })
-      if (errorCode !== ErrorCode.NONE) return this.#stoppedBy(errorCode!)
-      this.#joined.add(partition)
-      this.#write()
-    })
+    const request = {
+      transactionalId,
+      producerId,
+      producerEpoch,
+      topics: [{ name: this.#client.topic, partitions: [partition] }]
+    }
+    this.#ask(
+      addPartitionsToTxn,
+      addVersion,
+      request,
+      ({ topics }) => topics[0]!.partitions[0]!.errorCode,
+      errorCode => {
+        if (batches !== this.#batches) return
+        if (again.has(errorCode)) {
+          return this.#later(retryMs, () => {
+            if (batches === this.#batches) this.#join(partition)
+          })
+        }
+        if (errorCode !== ErrorCode.NONE) return this.#stoppedBy(errorCode!)
+        this.#joined.add(partition)
+        this.#write()
+      }
+    )
   }
 
   /** All that it wrote is acknowledged. Where a group has come to is part of what a chain does. */
@@ -260,22 +314,33 @@ export class TransactionalProducer {
     if (this.#options.version === 2) return this.#sendOffsets()
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch } = this.#identity!
-    this.#ask(addOffsetsToTxn, addVersion, { transactionalId, producerId, producerEpoch, groupId: this.#input!.group }, ({ errorCode }) => errorCode, errorCode => {
-      if (again.has(errorCode)) this.#later(retryMs, () => this.#complete())
-      else if (errorCode !== ErrorCode.NONE) this.#stoppedBy(errorCode!)
-      else this.#sendOffsets()
-    })
+    this.#ask(
+      addOffsetsToTxn,
+      addVersion,
+      { transactionalId, producerId, producerEpoch, groupId: this.#input!.group },
+      ({ errorCode }) => errorCode,
+      errorCode => {
+        if (again.has(errorCode)) this.#later(retryMs, () => this.#complete())
+        else if (errorCode !== ErrorCode.NONE) this.#stoppedBy(errorCode!)
+        else this.#sendOffsets()
+      }
+    )
   }
 
   #sendOffsets (): void {
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch } = this.#identity!
-    this.#input!.commit(this.#copied!, this.#versions.commit, { transactionalId, producerId, producerEpoch }, errorCode => {
-      if (this.#isGone) return
-      if (again.has(errorCode)) this.#later(retryMs, () => this.#sendOffsets())
-      else if (errorCode !== ErrorCode.NONE) this.#refused(errorCode)
-      else this.#later(this.#hesitationMs, () => this.#finish(this.#isCommit))
-    })
+    this.#input!.commit(
+      this.#copied!,
+      this.#versions.commit,
+      { transactionalId, producerId, producerEpoch },
+      errorCode => {
+        if (this.#isGone) return
+        if (again.has(errorCode)) this.#later(retryMs, () => this.#sendOffsets())
+        else if (errorCode !== ErrorCode.NONE) this.#refused(errorCode)
+        else this.#later(this.#hesitationMs, () => this.#finish(this.#isCommit))
+      }
+    )
   }
 
   get #hesitationMs (): number {
@@ -301,28 +366,44 @@ export class TransactionalProducer {
     const { producerId, epoch: producerEpoch } = this.#identity!
     this.#batches = undefined
     if (isCommit && transaction.fate === 'open') transaction.fate = 'asked'
-    this.#ask(endTxn, this.#versions.end, { transactionalId, producerId, producerEpoch, committed: isCommit }, ({ errorCode }) => errorCode, (errorCode, response) => {
-      client.world.note('ends', 0, () => `${client.name}: transaction ${transaction.number}, ${isCommit ? 'commit' : 'abort'}: ${errorCode ?? 'no answer'}`)
-      if (again.has(errorCode)) return this.#later(retryMs, () => this.#finish(isCommit, leavesOpen, isRepeated || mayBeDone.has(errorCode)))
-      const isLate = this.#isLate
-      if (errorCode === ErrorCode.NONE) {
-        committed.decide(transaction, isCommit)
-        if (isCommit && this.#copied !== undefined) this.#input!.took(this.#copied)
-        else this.#input?.reset()
-        if (isCommit) this.#options.committedOne()
-        this.#openMs = Infinity
-        if (version === 2) this.#become(response!.producerId, response!.producerEpoch)
-        else if (leavesOpen) return this.#renew()
-        else this.#wasLate ||= isLate
-        return this.#next()
+    this.#ask(
+      endTxn,
+      this.#versions.end,
+      { transactionalId, producerId, producerEpoch, committed: isCommit },
+      ({ errorCode }) => errorCode,
+      (errorCode, response) => {
+        client.world.note(
+          'ends',
+          0,
+          () =>
+            `${client.name}: transaction ${transaction.number}, ${isCommit ? 'commit' : 'abort'}: ${
+              errorCode ?? 'no answer'
+            }`
+        )
+        if (again.has(errorCode)) {
+          return this.#later(retryMs, () => this.#finish(isCommit, leavesOpen, isRepeated || mayBeDone.has(errorCode)))
+        }
+        const isLate = this.#isLate
+        if (errorCode === ErrorCode.NONE) {
+          committed.decide(transaction, isCommit)
+          if (isCommit && this.#copied !== undefined) this.#input!.took(this.#copied)
+          else this.#input?.reset()
+          if (isCommit) this.#options.committedOne()
+          this.#openMs = Infinity
+          if (version === 2) this.#become(response!.producerId, response!.producerEpoch)
+          else if (leavesOpen) return this.#renew()
+          else this.#wasLate ||= isLate
+          return this.#next()
+        }
+        // Whoever was replaced after its first request does not know what became of that.
+        const isCertain = !isRepeated || errorCode === ErrorCode.TRANSACTION_ABORTABLE ||
+          errorCode === ErrorCode.INVALID_TXN_STATE
+        if (isCommit && isCertain) committed.decide(transaction, false)
+        if (!isCommit || errorCode !== ErrorCode.TRANSACTION_ABORTABLE) return this.#stoppedBy(errorCode!)
+        this.#tellReason(errorCode)
+        this.#later(0, () => this.#finish(false, true))
       }
-      // Whoever was replaced after its first request does not know what became of that.
-      const isCertain = !isRepeated || errorCode === ErrorCode.TRANSACTION_ABORTABLE || errorCode === ErrorCode.INVALID_TXN_STATE
-      if (isCommit && isCertain) committed.decide(transaction, false)
-      if (!isCommit || errorCode !== ErrorCode.TRANSACTION_ABORTABLE) return this.#stoppedBy(errorCode!)
-      this.#tellReason(errorCode)
-      this.#later(0, () => this.#finish(false, true))
-    })
+    )
   }
 
   // ---- how it ends
@@ -333,7 +414,11 @@ export class TransactionalProducer {
   }
 
   #tellReason (errorCode: number): void {
-    const reason: ProducerStopped['reason'] = this.#options.mayBeReplaced() ? 'replaced' : this.#isLate ? 'late' : undefined
+    const reason: ProducerStopped['reason'] = this.#options.mayBeReplaced()
+      ? 'replaced'
+      : this.#isLate
+      ? 'late'
+      : undefined
     this.#client.world.note('stopped', 0, () => `${this.#client.name}: ${errorCode}, ${reason ?? 'for no reason'}`)
     this.#options.tell(invariant => invariant.producerStopped?.({ who: this.#client.name, errorCode, reason }))
   }
@@ -351,7 +436,13 @@ export class TransactionalProducer {
 
   // ---- how it asks
 
-  #ask<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>, errorOf: (response: NonNullable<Answer<A>>) => number, done: (errorCode: number | undefined, response: Answer<A>) => void): void {
+  #ask<A extends AnyApi> (
+    api: A,
+    version: number,
+    request: RequestToWrite<A>,
+    errorOf: (response: NonNullable<Answer<A>>) => number,
+    done: (errorCode: number | undefined, response: Answer<A>) => void
+  ): void {
     this.#coordinator.ask(api, version, () => request, errorOf, response => {
       if (this.#isGone) return
       const errorCode = response === undefined ? undefined : errorOf(response)

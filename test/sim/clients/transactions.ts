@@ -59,25 +59,61 @@ export class Transactions {
     const { lateShare, absenceMax, restless: hesitates } = shape
     const timing = { timeoutMs, pauseMs, changePauseMs, skewMs, lateShare, absenceMax }
     this.#options = options
-    const keys = this.#keys = Array.from({ length: partitions }, (_, partition) => ledger.history.addKey(`${name} transfers/${partition}`))
+    const keys = this.#keys = Array.from(
+      { length: partitions },
+      (_, partition) => ledger.history.addKey(`${name} transfers/${partition}`)
+    )
     const committed = this.#committed = new CommittedLedger(world, { ...options, all: ledger.history, keys })
     const common = { ...timing, ledger, committed, keys, place: name, batchesMax, recordsMax, valueBytesMax, tell }
-    const idsFrom = (first: number, count: number, more: object): TransactionalId[] => Array.from({ length: count }, (_, i) => new TransactionalId({
-      ...common, ...more, client: instance => client(`transactor-${first + i}.${instance}`), transactionalId: this.#idOf(first + i)
-    }))
+    const idsFrom = (first: number, count: number, more: object): TransactionalId[] =>
+      Array.from({ length: count }, (_, i) => new TransactionalId({
+        ...common,
+        ...more,
+        client: instance => client(`transactor-${first + i}.${instance}`),
+        transactionalId: this.#idOf(first + i)
+      }))
     this.#ids = idsFrom(0, ids, {})
     this.#chain = idsFrom(ids, copiers, { input: (client: SimClient) => this.#inputOf(client), hesitates })
     const all = [...keys.keys()]
     const plain = Array.from({ length: plainProducers }, (_, i) => new Producer({
-      client: client(`plain-${i}`), ledger, keys, partitions: all, idempotent: true, acks: -1, inFlightMax: 3, pauseMs, recordsMax, valueBytesMax, batchesMax: Infinity, deliveryMs: 15_000
+      client: client(`plain-${i}`),
+      ledger,
+      keys,
+      partitions: all,
+      idempotent: true,
+      acks: -1,
+      inFlightMax: 3,
+      pauseMs,
+      recordsMax,
+      valueBytesMax,
+      batchesMax: Infinity,
+      deliveryMs: 15_000
     }))
     const reader = (role: string, isolationLevel: number): Consumer => new Consumer({
-      client: client(role), ledger: isolationLevel === isolation.committed ? committed : ledger, keys, partitions: all, followers, epochs: !followers, pauseMs: pauseMs / partitions, maxWaitMs: 200, bytesMax: 16_384, onBatch, isolationLevel, tell
+      client: client(role),
+      ledger: isolationLevel === isolation.committed ? committed : ledger,
+      keys,
+      partitions: all,
+      followers,
+      epochs: !followers,
+      pauseMs: pauseMs / partitions,
+      maxWaitMs: 200,
+      bytesMax: 16_384,
+      onBatch,
+      isolationLevel,
+      tell
     })
-    this.#others = [...plain, reader('reader-all', isolation.all), reader('reader-committed-0', isolation.committed), reader('reader-committed-1', isolation.committed)]
+    this.#others = [
+      ...plain,
+      reader('reader-all', isolation.all),
+      reader('reader-committed-0', isolation.committed),
+      reader('reader-committed-1', isolation.committed)
+    ]
   }
 
-  get #group (): string { return `${this.#options.name} chain` }
+  get #group (): string {
+    return `${this.#options.name} chain`
+  }
 
   #inputOf (client: SimClient): ChainInput {
     const { onBatch, shape: { pauseMs, restless }, tell } = this.#options
@@ -99,12 +135,14 @@ export class Transactions {
   /** The group has an offset before it has members: without any it may be forgotten when it is empty, and count its generations anew. */
   #beginChain (outsider: GroupClient): void {
     outsider.commit(noMember, [0], errorCode => {
-      if (errorCode === ErrorCode.NONE) for (const id of this.#chain) id.start()
+      if (errorCode === ErrorCode.NONE) { for (const id of this.#chain) id.start() }
       else outsider.client.later(this.#options.shape.pauseMs, () => this.#beginChain(outsider))
     })
   }
 
-  #idOf (id: number): string { return `${this.#options.name} ${id}` }
+  #idOf (id: number): string {
+    return `${this.#options.name} ${id}`
+  }
 
   /** Partitions of the transactions' topic that have something to do. */
   get homes (): number[] {
@@ -114,7 +152,11 @@ export class Transactions {
   start (): void {
     for (const one of [...this.#ids, ...this.#others]) one.start()
     const { client, tell } = this.#options
-    if (this.#chain.length > 0) this.#beginChain(new GroupClient({ client: client('chain-outsider'), group: this.#group, tell, nextOffset: () => 0 }))
+    if (this.#chain.length > 0) {
+      this.#beginChain(
+        new GroupClient({ client: client('chain-outsider'), group: this.#group, tell, nextOffset: () => 0 })
+      )
+    }
   }
 
   calm (): void {
@@ -124,7 +166,8 @@ export class Transactions {
 
   /** Since it is calm, everybody has committed something. */
   get areSettled (): boolean {
-    return this.#ids.every(({ committed }) => committed > 0) && (this.#chain.length === 0 || this.#chain.some(({ committed }) => committed > 0))
+    return this.#ids.every(({ committed }) => committed > 0) &&
+      (this.#chain.length === 0 || this.#chain.some(({ committed }) => committed > 0))
   }
 
   stop (): void {
@@ -132,7 +175,8 @@ export class Transactions {
   }
 
   get areIdle (): boolean {
-    return [...this.#ids, ...this.#chain].every(({ isIdle }) => isIdle) && this.#others.every(one => !(one instanceof Producer) || one.underWay === 0)
+    return [...this.#ids, ...this.#chain].every(({ isIdle }) => isIdle) &&
+      this.#others.every(one => !(one instanceof Producer) || one.underWay === 0)
   }
 
   readAll (): void {
@@ -140,7 +184,13 @@ export class Transactions {
     const keys = this.#keys
     this.#last = [
       new LastReader({ client: client('last-all'), ledger, keys, onBatch }),
-      new LastReader({ client: client('last-committed'), ledger: this.#committed, keys, onBatch, isolationLevel: isolation.committed })
+      new LastReader({
+        client: client('last-committed'),
+        ledger: this.#committed,
+        keys,
+        onBatch,
+        isolationLevel: isolation.committed
+      })
     ]
     for (const reader of this.#last) reader.start()
     for (const member of this.#members) member.stop()
@@ -149,13 +199,17 @@ export class Transactions {
   }
 
   #askForEnds (client: SimClient): void {
-    fetchOffsets(new Coordinator(client, CoordinatorKey.group, this.#group), client, this.#group, [...this.#keys.keys()], ends => {
+    fetchOffsets(new Coordinator(client, CoordinatorKey.group, this.#group), client, this.#group, [
+      ...this.#keys.keys()
+    ], ends => {
       this.#chainEnds = ends
       if (ends === undefined) client.later(askAgainMs, () => this.#askForEnds(client))
     })
   }
 
-  get areRead (): boolean { return this.#chainEnds !== undefined && this.#last.every(({ done }) => done) }
+  get areRead (): boolean {
+    return this.#chainEnds !== undefined && this.#last.every(({ done }) => done)
+  }
 
   /** When all was read. */
   finish (): void {

@@ -38,5 +38,5 @@ export interface FaultKind {
    * Begins it at one broker, and returns how it ends. Ending it after the broker's run is over does no harm.
    * @param strength  from 0 to 1
    */
-  begin (field: Battlefield, broker: SimBroker, strength: number): () => void
+  begin(field: Battlefield, broker: SimBroker, strength: number): () => void
 }

@@ -24,7 +24,9 @@ export const machineFaults: readonly FaultKind[] = [
     lastsMs: 2000,
     begin: (_field, broker) => {
       let over = false
-      broker.stop(() => { if (over) broker.start() })
+      broker.stop(() => {
+        if (over) broker.start()
+      })
       return () => {
         over = true
         // One that has not ended by now is in the middle of it, and begins again by itself.
@@ -47,7 +49,9 @@ export const machineFaults: readonly FaultKind[] = [
     lastsMs: 3000,
     begin: (_field, broker, strength) => {
       broker.faults.syncFails = 0.02 + 0.3 * strength
-      return () => { broker.faults.syncFails = 0 }
+      return () => {
+        broker.faults.syncFails = 0
+      }
     }
   },
   {
@@ -84,7 +88,9 @@ export const machineFaults: readonly FaultKind[] = [
     lastsMs: 2000,
     begin: (_field, broker, strength) => {
       broker.faults.othersFail = 0.01 + 0.1 * strength
-      return () => { broker.faults.othersFail = 0 }
+      return () => {
+        broker.faults.othersFail = 0
+      }
     }
   },
   {
@@ -92,7 +98,9 @@ export const machineFaults: readonly FaultKind[] = [
     lastsMs: 8000,
     begin: (_field, broker, strength) => {
       broker.faults.slowness = 10 ** (1 + 2 * strength)
-      return () => { broker.faults.slowness = 1 }
+      return () => {
+        broker.faults.slowness = 1
+      }
     }
   },
   {
@@ -101,7 +109,9 @@ export const machineFaults: readonly FaultKind[] = [
     lastsMs: 4000,
     begin: (_field, broker, strength) => {
       broker.faults.stallMs = 200 + 1800 * strength
-      return () => { broker.faults.stallMs = 0 }
+      return () => {
+        broker.faults.stallMs = 0
+      }
     }
   },
   {
@@ -134,7 +144,9 @@ export const machineFaults: readonly FaultKind[] = [
     lastsMs: 8000,
     begin: ({ clients }, broker) => {
       clients.cut.add(broker.number)
-      return () => { clients.cut.delete(broker.number) }
+      return () => {
+        clients.cut.delete(broker.number)
+      }
     }
   }
 ]

@@ -5,7 +5,9 @@ type Way = readonly [from: number, to: number]
 
 function cutAll ({ peers }: Battlefield, ways: readonly Way[]): () => void {
   for (const [from, to] of ways) peers.cut(from, to)
-  return () => { for (const [from, to] of ways) peers.mend(from, to) }
+  return () => {
+    for (const [from, to] of ways) peers.mend(from, to)
+  }
 }
 
 function others ({ brokers }: Battlefield, number: number): number[] {
@@ -17,7 +19,8 @@ export const networkFaults: readonly FaultKind[] = [
     name: 'isolated',
     multi: true,
     lastsMs: 10_000,
-    begin: (field, { number }) => cutAll(field, others(field, number).flatMap((other): Way[] => [[number, other], [other, number]]))
+    begin: (field, { number }) =>
+      cutAll(field, others(field, number).flatMap((other): Way[] => [[number, other], [other, number]]))
   },
   {
     name: 'mute',
@@ -39,7 +42,9 @@ export const networkFaults: readonly FaultKind[] = [
     begin: field => {
       const { brokers, chance } = field
       const left = new Set(brokers.filter(() => chance.next() < 0.5).map(({ number }) => number))
-      const ways = brokers.flatMap(({ number }) => others(field, number).filter(other => left.has(number) !== left.has(other)).map((other): Way => [number, other]))
+      const ways = brokers.flatMap(({ number }) =>
+        others(field, number).filter(other => left.has(number) !== left.has(other)).map((other): Way => [number, other])
+      )
       return cutAll(field, ways)
     }
   },
@@ -62,11 +67,18 @@ export const networkFaults: readonly FaultKind[] = [
     multi: true,
     lastsMs: 15_000,
     begin: ({ peers: { weather }, chance }) => {
-      const change = { latencyMs: 20 * chance.next(), loses: 0.1 * chance.next(), doubles: 0.05 * chance.next(), delays: 0.1 * chance.next() }
+      const change = {
+        latencyMs: 20 * chance.next(),
+        loses: 0.1 * chance.next(),
+        doubles: 0.05 * chance.next(),
+        delays: 0.1 * chance.next()
+      }
       const names = ['latencyMs', 'loses', 'doubles', 'delays'] as const
       for (const name of names) weather[name] += change[name]
       // Not quite what it was: the sums of fractions are not exact.
-      return () => { for (const name of names) weather[name] = Math.max(0, weather[name] - change[name]) }
+      return () => {
+        for (const name of names) weather[name] = Math.max(0, weather[name] - change[name])
+      }
     }
   },
   {
@@ -78,7 +90,9 @@ export const networkFaults: readonly FaultKind[] = [
     lastsMs: 3000,
     begin: ({ brokers }) => {
       for (const broker of brokers) broker.crash()
-      return () => { for (const broker of brokers) broker.start() }
+      return () => {
+        for (const broker of brokers) broker.start()
+      }
     }
   }
 ]

@@ -13,12 +13,21 @@ export class AbortedNeverRead implements Invariant {
   transactionRead (transaction: Transaction): void {
     this.#read.add(transaction)
     const { number, who, fate } = transaction
-    if (fate === 'open' || fate === 'aborted') this.#violate('AbortedNeverRead', `a record of transaction ${number} of ${who} was read, which is ${fate}`)
+    if (fate === 'open' || fate === 'aborted') {
+      this.#violate('AbortedNeverRead', `a record of transaction ${number} of ${who} was read, which is ${fate}`)
+    }
   }
 
   transactionDecided (transaction: Transaction, isCommit: boolean): void {
     const { number, who, fate } = transaction
-    if (isCommit && fate === 'aborted') this.#violate('AbortedNeverRead', `transaction ${number} of ${who} was committed, though it was aborted before that`)
-    if (!isCommit && this.#read.has(transaction)) this.#violate('AbortedNeverRead', `transaction ${number} of ${who} was aborted, and a record of it was read`)
+    if (isCommit && fate === 'aborted') {
+      this.#violate(
+        'AbortedNeverRead',
+        `transaction ${number} of ${who} was committed, though it was aborted before that`
+      )
+    }
+    if (!isCommit && this.#read.has(transaction)) {
+      this.#violate('AbortedNeverRead', `transaction ${number} of ${who} was aborted, and a record of it was read`)
+    }
   }
 }

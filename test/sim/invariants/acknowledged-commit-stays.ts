@@ -26,11 +26,23 @@ export class AcknowledgedCommitStays implements Invariant {
     const commits = this.#commits.get(keyOf(fetched)) ?? []
     const found = commits.find(commit => commit.offset === offset)
     const where = `group ${fetched.group}, partition ${fetched.partition}`
-    if (found === undefined && offset !== -1) return this.#violate('AcknowledgedCommitStays', `${where}: offset ${offset} was read, and nobody has committed it`)
-    if (found?.refused === true) return this.#violate('AcknowledgedCommitStays', `${where}: offset ${offset} was read, whose commit was refused`)
+    if (found === undefined && offset !== -1) {
+      return this.#violate(
+        'AcknowledgedCommitStays',
+        `${where}: offset ${offset} was read, and nobody has committed it`
+      )
+    }
+    if (found?.refused === true) {
+      return this.#violate('AcknowledgedCommitStays', `${where}: offset ${offset} was read, whose commit was refused`)
+    }
     const countsFromMs = found?.countsFromMs ?? -1
     const newer = commits.findLast(commit => commit.countsFromMs < sentMs && commit.sentMs > countsFromMs)
-    if (newer !== undefined) this.#violate('AcknowledgedCommitStays', `${where}: offset ${offset} was read, though ${newer.offset} was committed after it`)
+    if (newer !== undefined) {
+      this.#violate(
+        'AcknowledgedCommitStays',
+        `${where}: offset ${offset} was read, though ${newer.offset} was committed after it`
+      )
+    }
     if (found !== undefined) found.countsFromMs = Math.min(found.countsFromMs, answeredMs)
   }
 }

@@ -11,7 +11,16 @@ export class AcknowledgedIsCommitted implements Invariant {
 
   acknowledged (group: GroupView, { baseOffset, crc }: Acknowledged): void {
     const entry = entryAt(group.committed, baseOffset)
-    if (entry === undefined) this.#violate('AcknowledgedIsCommitted', `${group.name}: a batch at offset ${baseOffset} is acknowledged, and nobody has committed it`)
-    else if (entry.base !== baseOffset || entry.crc !== crc) this.#violate('AcknowledgedIsCommitted', `${group.name}: a batch is acknowledged at offset ${baseOffset}, where another one was committed`)
+    if (entry === undefined) {
+      this.#violate(
+        'AcknowledgedIsCommitted',
+        `${group.name}: a batch at offset ${baseOffset} is acknowledged, and nobody has committed it`
+      )
+    } else if (entry.base !== baseOffset || entry.crc !== crc) {
+      this.#violate(
+        'AcknowledgedIsCommitted',
+        `${group.name}: a batch is acknowledged at offset ${baseOffset}, where another one was committed`
+      )
+    }
   }
 }

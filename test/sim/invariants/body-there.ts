@@ -18,7 +18,12 @@ export class BodyThere implements Invariant {
     this.#violate = violate
   }
 
-  folded (group: GroupView, { broker, log }: ReplicaView, store: PendingStore, read: (segment: number) => Uint8Array): void {
+  folded (
+    group: GroupView,
+    { broker, log }: ReplicaView,
+    store: PendingStore,
+    read: (segment: number) => Uint8Array
+  ): void {
     // A replica that begins its log anew gives all files up, and then hears of it: only leaders read bodies.
     if (log.refusal === 'truncating') return
     const { rows, end } = store
@@ -37,7 +42,12 @@ export class BodyThere implements Invariant {
       const file = files.get(segment) ?? read(segment)
       files.set(segment, file)
       if (!isBody(file.subarray(position, position + bytes))) {
-        return this.#violate('BodyThere', `${group.name}: broker ${broker} cannot read the body of message ${rows.id(row)} at ${position} of segment ${segment}`)
+        return this.#violate(
+          'BodyThere',
+          `${group.name}: broker ${broker} cannot read the body of message ${
+            rows.id(row)
+          } at ${position} of segment ${segment}`
+        )
       }
     }
   }

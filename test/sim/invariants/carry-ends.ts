@@ -27,6 +27,11 @@ export class CarryEnds implements Invariant {
       if (hidden === undefined || hiddenTypeOf(hidden, 0) !== ControlType.carried) sums.others += bytes
       else sums.carried += bytes
     }
-    if (sums.carried > sums.others) this.#violate('CarryEnds', `${group.name}: ${sums.carried} bytes of pending messages were written again, and ${sums.others} bytes are all that was appended`)
+    if (sums.carried > sums.others) {
+      this.#violate(
+        'CarryEnds',
+        `${group.name}: ${sums.carried} bytes of pending messages were written again, and ${sums.others} bytes are all that was appended`
+      )
+    }
   }
 }

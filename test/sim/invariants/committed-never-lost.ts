@@ -20,8 +20,14 @@ export class CommittedNeverLost implements Invariant {
     if (replica.highWatermark > before.highWatermark) this.#commit(group, replica, before.highWatermark, led)
     if (replica.role === 'leader' && before.role !== 'leader') this.#checkLeader(group, replica)
     // What a leader has committed with the disks of others, it may lose when its own disk fails.
-    if (this.#promises.alwaysSynced && replica.logEnd < Math.min(before.highWatermark, before.durableEnd, group.committedEnd)) {
-      this.#violate('CommittedNeverLost', `${group.name}: broker ${replica.broker} cut its log at ${replica.logEnd}, below its high watermark ${before.highWatermark}`)
+    if (
+      this.#promises.alwaysSynced &&
+      replica.logEnd < Math.min(before.highWatermark, before.durableEnd, group.committedEnd)
+    ) {
+      this.#violate(
+        'CommittedNeverLost',
+        `${group.name}: broker ${replica.broker} cut its log at ${replica.logEnd}, below its high watermark ${before.highWatermark}`
+      )
     }
   }
 
@@ -30,20 +36,31 @@ export class CommittedNeverLost implements Invariant {
     for (let i = indexAt(entries, from); i < entries.length && entries[i]!.base < highWatermark; i++) {
       const entry = entries[i]!
       if (entry.end > highWatermark) {
-        this.#violate('CommittedNeverLost', `${group.name}: the high watermark ${highWatermark} of broker ${replica.broker} is within a batch`)
+        this.#violate(
+          'CommittedNeverLost',
+          `${group.name}: the high watermark ${highWatermark} of broker ${replica.broker} is within a batch`
+        )
         return
       }
       const known = group.committed[indexAt(group.committed, entry.base)]
       if (known === undefined) {
         if (!led && !isAlone(replica)) {
-          this.#violate('CommittedNeverLost', `${group.name}: broker ${replica.broker} does not lead and calls ${named(entry)} committed, which no leader did`)
+          this.#violate(
+            'CommittedNeverLost',
+            `${group.name}: broker ${replica.broker} does not lead and calls ${
+              named(entry)
+            } committed, which no leader did`
+          )
           return
         }
         group.committed.push(entry)
         group.committedIn.push(replica.term)
       }
       if (known !== undefined && !isSame(known, entry)) {
-        this.#violate('CommittedNeverLost', `${group.name}: broker ${replica.broker} commits ${named(entry)}, where ${named(known)} was committed`)
+        this.#violate(
+          'CommittedNeverLost',
+          `${group.name}: broker ${replica.broker} commits ${named(entry)}, where ${named(known)} was committed`
+        )
         return
       }
     }
@@ -60,7 +77,12 @@ export class CommittedNeverLost implements Invariant {
     for (let c = from; c < committed.length && committedIn[c]! < replica.term; c++, i++) {
       const held = replica.entries[i]
       if (held !== undefined && isSame(held, committed[c]!)) continue
-      this.#violate('CommittedNeverLost', `${group.name}: broker ${replica.broker} leads in term ${replica.term} without ${named(committed[c]!)}, which was committed${held === undefined ? '' : `; it holds ${named(held)}`}`)
+      this.#violate(
+        'CommittedNeverLost',
+        `${group.name}: broker ${replica.broker} leads in term ${replica.term} without ${
+          named(committed[c]!)
+        }, which was committed${held === undefined ? '' : `; it holds ${named(held)}`}`
+      )
       return
     }
   }

@@ -24,7 +24,10 @@ export class DeliveredOnce implements Invariant {
     const { number, place, offset, isStored } = message
     const named = `${place}: message ${number}, stored at offset ${offset},`
     if (reads > 1) this.#violate('DeliveredOnce', `${named} was read ${reads} times`)
-    else if (reads === 1 && isStored === false) this.#violate('DeliveredOnce', `${place}: message ${number} was refused, and is there`)
-    else if (reads === 0 && isStored === true && !isListed && !mayBeExpired && !this.#cancelled.has(message)) this.#violate('DeliveredOnce', `${named} was never read, and is not pending`)
+    else if (reads === 1 && isStored === false) {
+      this.#violate('DeliveredOnce', `${place}: message ${number} was refused, and is there`)
+    } else if (reads === 0 && isStored === true && !isListed && !mayBeExpired && !this.#cancelled.has(message)) {
+      this.#violate('DeliveredOnce', `${named} was never read, and is not pending`)
+    }
   }
 }

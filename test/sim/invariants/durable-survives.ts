@@ -20,7 +20,10 @@ export class DurableSurvives implements Invariant {
       if (entry.end <= start) continue
       const held = replica.entryAt(entry.base)
       if (held !== undefined && held.base === entry.base && held.term === entry.term && held.crc === entry.crc) continue
-      this.#violate('DurableSurvives', `${group.name}: broker ${replica.broker} has lost offset ${entry.base}, which was durable (up to ${before.durableEnd}); its log ends at ${replica.logEnd}`)
+      this.#violate(
+        'DurableSurvives',
+        `${group.name}: broker ${replica.broker} has lost offset ${entry.base}, which was durable (up to ${before.durableEnd}); its log ends at ${replica.logEnd}`
+      )
       return
     }
   }

@@ -13,7 +13,9 @@ export class IdentityGivenOnce implements Invariant {
   identityGiven ({ place, producerId, epoch, who }: IdentityGiven): void {
     const identity = `${place}: epoch ${epoch} of producer ${producerId}`
     const owner = this.#owners.get(identity)
-    if (owner !== undefined && owner !== who) this.#violate('IdentityGivenOnce', `${identity} was given to ${owner}, and to ${who}`)
+    if (owner !== undefined && owner !== who) {
+      this.#violate('IdentityGivenOnce', `${identity} was given to ${owner}, and to ${who}`)
+    }
     this.#owners.set(identity, who)
   }
 }

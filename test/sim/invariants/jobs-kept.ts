@@ -31,16 +31,28 @@ export class JobsKept implements Invariant {
 
   jobHeld ({ place, id, text, askedMs, token, worker }: JobHeld): void {
     const job = this.#job(place, id)
-    if (job.text !== undefined && job.text !== text) return this.#violate('JobsKept', `${place}: job ${id} was ${job.text.split(' ')[0]}, and is ${text.split(' ')[0]}`)
+    if (job.text !== undefined && job.text !== text) {
+      return this.#violate(
+        'JobsKept',
+        `${place}: job ${id} was ${job.text.split(' ')[0]}, and is ${text.split(' ')[0]}`
+      )
+    }
     job.text = text
-    if (job.deletedBy !== undefined && job.deletedMs < askedMs) this.#violate('JobsKept', `${place}: ${worker} got job ${id} with token ${token}, which was deleted`)
+    if (job.deletedBy !== undefined && job.deletedMs < askedMs) {
+      this.#violate('JobsKept', `${place}: ${worker} got job ${id} with token ${token}, which was deleted`)
+    }
   }
 
   jobDeleted ({ place, id, token, isDone, atMs }: JobDeleted): void {
     const job = this.#job(place, id)
     if (isDone !== false) job.mayBeDeleted = true
     if (isDone !== true) return
-    if (job.deletedBy !== undefined && job.deletedBy !== token) return this.#violate('JobsKept', `${place}: job ${id} was deleted with token ${job.deletedBy}, and with token ${token}`)
+    if (job.deletedBy !== undefined && job.deletedBy !== token) {
+      return this.#violate(
+        'JobsKept',
+        `${place}: job ${id} was deleted with token ${job.deletedBy}, and with token ${token}`
+      )
+    }
     job.deletedBy = token
     job.deletedMs = Math.min(job.deletedMs, atMs)
   }
@@ -55,7 +67,12 @@ export class JobsKept implements Invariant {
     let jobs = this.#jobs.get(place)
     if (jobs === undefined) this.#jobs.set(place, jobs = new Map())
     let job = jobs.get(id)
-    if (job === undefined) jobs.set(id, job = { isStored: false, text: undefined, mayBeDeleted: false, deletedBy: undefined, deletedMs: Infinity })
+    if (job === undefined) {
+      jobs.set(
+        id,
+        job = { isStored: false, text: undefined, mayBeDeleted: false, deletedBy: undefined, deletedMs: Infinity }
+      )
+    }
     return job
   }
 }

@@ -33,7 +33,9 @@ export class JoinedOrNothing implements Invariant {
     const { behind } = this.#of(group)
     const joined = this.#last.get(replica)
     // The leader is the first who has them, and appends both at once.
-    if (joined !== undefined && joined.end === entry.base && !behind.has(keyOf(joined))) behind.set(keyOf(joined), entry.crc)
+    if (joined !== undefined && joined.end === entry.base && !behind.has(keyOf(joined))) {
+      behind.set(keyOf(joined), entry.crc)
+    }
     if (isJoined(entry)) this.#last.set(replica, entry)
     else this.#last.delete(replica)
   }
@@ -46,9 +48,18 @@ export class JoinedOrNothing implements Invariant {
       if (!isJoined(entry)) continue
       const next = committed[known.seen + 1]!
       const stands = known.behind.get(keyOf(entry)) === next.crc
-      if (stands !== (next.term === entry.term)) this.#violate('JoinedOrNothing', `${group.name}: the entry at ${entry.base} belongs to a batch that ${stands ? 'stands' : 'does not stand'} behind it, and would be taken for the contrary`)
+      if (stands !== (next.term === entry.term)) {
+        this.#violate(
+          'JoinedOrNothing',
+          `${group.name}: the entry at ${entry.base} belongs to a batch that ${
+            stands ? 'stands' : 'does not stand'
+          } behind it, and would be taken for the contrary`
+        )
+      }
       if (!stands) continue
-      for (const { type, id } of entriesOf(entry, next.base)) if (type === ControlType.deliver) known.delivered.push({ id, end: next.end })
+      for (const { type, id } of entriesOf(entry, next.base)) {
+        if (type === ControlType.deliver) known.delivered.push({ id, end: next.end })
+      }
     }
   }
 
@@ -57,7 +68,12 @@ export class JoinedOrNothing implements Invariant {
     let asked = this.#asked.get(store) ?? 0
     for (; asked < delivered.length && delivered[asked]!.end <= store.end; asked++) {
       const { id, end } = delivered[asked]!
-      if (store.rows.find(id) !== -1) this.#violate('JoinedOrNothing', `${group.name}: broker ${broker} has message ${id} among the pending ones, which was delivered below ${end}`)
+      if (store.rows.find(id) !== -1) {
+        this.#violate(
+          'JoinedOrNothing',
+          `${group.name}: broker ${broker} has message ${id} among the pending ones, which was delivered below ${end}`
+        )
+      }
     }
     this.#asked.set(store, asked)
   }

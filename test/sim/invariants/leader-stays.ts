@@ -33,17 +33,27 @@ export class LeaderStays implements Invariant {
     }
     const term = newestBefore(group, replica.term)
     const old = group.replicas.get(group.leaders.get(term) ?? 0)
-    if (old?.role === 'leader' && old.term === term) this.#look(group, old, term, `broker ${replica.broker} leads in term ${replica.term}`)
+    if (old?.role === 'leader' && old.term === term) {
+      this.#look(group, old, term, `broker ${replica.broker} leads in term ${replica.term}`)
+    }
   }
 
   /** Only a leader that has committed something in its term: one that was elected a moment ago meets promises that were given before. */
-  #look (group: GroupView, { broker, configurations, entries, highWatermark }: ReplicaView, term: number, what: string): void {
+  #look (
+    group: GroupView,
+    { broker, configurations, entries, highWatermark }: ReplicaView,
+    term: number,
+    what: string
+  ): void {
     if (entries.findLast(({ end }) => end <= highWatermark)?.term !== term) return
     const configuration = configurations.at(-1)?.configuration
     // A broker that has not begun its replica yet cannot answer.
     const answers = (member: number): boolean => this.#isSound(member) && group.replicas.has(member)
     if (configuration === undefined || !this.#isSound(broker) || !hasQuorum(configuration, answers)) return
-    this.#violate('LeaderStays', `${group.name}: ${what}, though broker ${broker} led in term ${term} and reached a majority`)
+    this.#violate(
+      'LeaderStays',
+      `${group.name}: ${what}, though broker ${broker} led in term ${term} and reached a majority`
+    )
   }
 }
 

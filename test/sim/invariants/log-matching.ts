@@ -29,10 +29,16 @@ export class LogMatching implements Invariant {
     const at = replica.entries.at(-1) === entry ? replica.entries.length - 1 : replica.entries.indexOf(entry)
     const previous = at > 0 ? replica.entries[at - 1]! : undefined
     if (previous !== undefined && previous.end !== entry.base) {
-      this.#violate('LogMatching', `${group.name}: broker ${replica.broker} has offset ${entry.base} behind ${previous.end - 1}`)
+      this.#violate(
+        'LogMatching',
+        `${group.name}: broker ${replica.broker} has offset ${entry.base} behind ${previous.end - 1}`
+      )
     }
     if (previous !== undefined && previous.term > entry.term) {
-      this.#violate('LogMatching', `${group.name}: broker ${replica.broker} has term ${entry.term} at ${entry.base} behind term ${previous.term}`)
+      this.#violate(
+        'LogMatching',
+        `${group.name}: broker ${replica.broker} has term ${entry.term} at ${entry.base} behind term ${previous.term}`
+      )
     }
     const key = entry.base * termsMax + entry.term
     const other = seen.get(key)
@@ -43,7 +49,12 @@ export class LogMatching implements Invariant {
     const sameBatch = other.entry.crc === entry.crc && other.entry.end === entry.end
     const samePast = other.previousTerm === undefined || previous === undefined || other.previousTerm === previous.term
     if (!sameBatch || !samePast) {
-      this.#violate('LogMatching', `${group.name}: brokers ${other.broker} and ${replica.broker} hold different ${sameBatch ? 'pasts' : 'batches'} at offset ${entry.base}, term ${entry.term}`)
+      this.#violate(
+        'LogMatching',
+        `${group.name}: brokers ${other.broker} and ${replica.broker} hold different ${
+          sameBatch ? 'pasts' : 'batches'
+        } at offset ${entry.base}, term ${entry.term}`
+      )
     }
   }
 }

@@ -25,7 +25,10 @@ export class MailboxBounded implements Invariant {
 
   idle (broker: number, { openAsks, timers, waitingBytes, heldBytes }: SystemStats): void {
     if (openAsks > idleAsksMax || timers > idleTimersMax || waitingBytes + heldBytes > 0) {
-      this.#violate('MailboxBounded', `broker ${broker} is idle with ${openAsks} open questions, ${timers} timers, ${waitingBytes} + ${heldBytes} bytes that wait`)
+      this.#violate(
+        'MailboxBounded',
+        `broker ${broker} is idle with ${openAsks} open questions, ${timers} timers, ${waitingBytes} + ${heldBytes} bytes that wait`
+      )
     }
   }
 }

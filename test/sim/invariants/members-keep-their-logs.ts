@@ -11,7 +11,13 @@ export class MembersKeepTheirLogs implements Invariant {
 
   removed (group: GroupView, broker: number): void {
     const newest = group.newestConfiguration()
-    if (newest === undefined || ![...newest.configuration.voters, ...newest.configuration.outgoing].includes(broker as never)) return
-    this.#violate('MembersKeepTheirLogs', `${group.name}: broker ${broker} removes its log, and is a voter by the configuration at offset ${newest.offset}`)
+    if (
+      newest === undefined ||
+      ![...newest.configuration.voters, ...newest.configuration.outgoing].includes(broker as never)
+    ) return
+    this.#violate(
+      'MembersKeepTheirLogs',
+      `${group.name}: broker ${broker} removes its log, and is a voter by the configuration at offset ${newest.offset}`
+    )
   }
 }

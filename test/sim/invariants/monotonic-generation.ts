@@ -21,17 +21,31 @@ export class MonotonicGeneration implements Invariant {
   joined ({ group, generation: number, memberId, leader, members }: Joined): void {
     const key = `${group}/${number}`
     let generation = this.#generations.get(key)
-    if (generation === undefined) this.#generations.set(key, generation = { leader, told: new Set(), members: undefined })
+    if (generation === undefined) {
+      this.#generations.set(key, generation = { leader, told: new Set(), members: undefined })
+    }
     const where = `group ${group}, generation ${number}`
-    if (generation.leader !== leader) return this.#violate('MonotonicGeneration', `${where}: ${leader} leads it, and so does ${generation.leader}`)
+    if (generation.leader !== leader) {
+      return this.#violate('MonotonicGeneration', `${where}: ${leader} leads it, and so does ${generation.leader}`)
+    }
     generation.told.add(memberId)
     if (members.length > 0) {
       if (generation.members !== undefined && String(generation.members) !== String(members)) {
-        return this.#violate('MonotonicGeneration', `${where}: given out to ${String(members)}, and to ${String(generation.members)}`)
+        return this.#violate(
+          'MonotonicGeneration',
+          `${where}: given out to ${String(members)}, and to ${String(generation.members)}`
+        )
       }
       generation.members = members
     }
-    const stranger = generation.members === undefined ? undefined : [...generation.told].find(told => !generation.members!.includes(told))
-    if (stranger !== undefined) this.#violate('MonotonicGeneration', `${where}: ${stranger} was let in, and the leader knows only ${String(generation.members)}`)
+    const stranger = generation.members === undefined
+      ? undefined
+      : [...generation.told].find(told => !generation.members!.includes(told))
+    if (stranger !== undefined) {
+      this.#violate(
+        'MonotonicGeneration',
+        `${where}: ${stranger} was let in, and the leader knows only ${String(generation.members)}`
+      )
+    }
   }
 }

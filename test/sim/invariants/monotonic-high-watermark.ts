@@ -15,10 +15,16 @@ export class MonotonicHighWatermark implements Invariant {
     // A failing disk takes along what was not synced; a leader may have committed that with the disks of others.
     const lowest = this.#promises.alwaysSynced ? Math.min(before.highWatermark, before.durableEnd) : 0
     if (replica.highWatermark < lowest) {
-      this.#violate('MonotonicHighWatermark', `${group.name}: broker ${replica.broker} went back from ${before.highWatermark} to ${replica.highWatermark}`)
+      this.#violate(
+        'MonotonicHighWatermark',
+        `${group.name}: broker ${replica.broker} went back from ${before.highWatermark} to ${replica.highWatermark}`
+      )
     }
     if (replica.highWatermark > replica.log.logEndOffset) {
-      this.#violate('MonotonicHighWatermark', `${group.name}: broker ${replica.broker} has a high watermark of ${replica.highWatermark} in a log that ends at ${replica.log.logEndOffset}`)
+      this.#violate(
+        'MonotonicHighWatermark',
+        `${group.name}: broker ${replica.broker} has a high watermark of ${replica.highWatermark} in a log that ends at ${replica.log.logEndOffset}`
+      )
     }
   }
 }

@@ -19,13 +19,18 @@ export class NeverEarly implements Invariant {
   moved (group: GroupView): void {
     let rows = this.#rows.get(group)
     if (rows === undefined) {
-      this.#rows.set(group, rows = new PlainRows(({ type, id, entry, row }) => {
-        // A half message is delivered when it is committed.
-        if (type !== ControlType.deliver || row?.state !== RowState.waiting) return
-        const early = row.due - baseTimestampOf(entry.hidden!, 0)
-        // It may have been due by a clock that was put back before it was written.
-        if (early > 0 && row.due > this.#promises.putBackFromMs(group.leaders.get(entry.term)!)) this.#violate('NeverEarly', `${group.name}: message ${id} was delivered ${early} ms before it was due`)
-      }))
+      this.#rows.set(
+        group,
+        rows = new PlainRows(({ type, id, entry, row }) => {
+          // A half message is delivered when it is committed.
+          if (type !== ControlType.deliver || row?.state !== RowState.waiting) return
+          const early = row.due - baseTimestampOf(entry.hidden!, 0)
+          // It may have been due by a clock that was put back before it was written.
+          if (early > 0 && row.due > this.#promises.putBackFromMs(group.leaders.get(entry.term)!)) {
+            this.#violate('NeverEarly', `${group.name}: message ${id} was delivered ${early} ms before it was due`)
+          }
+        })
+      )
     }
     rows.follow(group)
   }

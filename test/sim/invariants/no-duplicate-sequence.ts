@@ -24,10 +24,16 @@ export class NoDuplicateSequence implements Invariant {
   moved (group: GroupView, _replica: ReplicaView): void {
     let progress = this.#progress.get(group)
     if (progress === undefined) this.#progress.set(group, progress = { producers: new Map(), seen: 0 })
-    for (; progress.seen < group.committed.length; progress.seen++) this.#look(group, progress.producers, group.committed[progress.seen]!)
+    for (; progress.seen < group.committed.length; progress.seen++) {
+      this.#look(group, progress.producers, group.committed[progress.seen]!)
+    }
   }
 
-  #look (group: GroupView, producers: Map<number, Producer>, { base, end, control, hidden, producerId, producerEpoch, baseSequence }: Entry): void {
+  #look (
+    group: GroupView,
+    producers: Map<number, Producer>,
+    { base, end, control, hidden, producerId, producerEpoch, baseSequence }: Entry
+  ): void {
     // A batch in which all messages are delayed stands for its producer's.
     if (producerId < 0 || (control && hidden === undefined)) return
     const count = end - base
@@ -37,7 +43,10 @@ export class NoDuplicateSequence implements Invariant {
       return
     }
     if (producerEpoch < producer.epoch || baseSequence !== producer.next) {
-      this.#violate('NoDuplicateSequence', `${group.name}: offset ${base} has sequence ${baseSequence} of producer ${producerId}, where ${producer.next} was due`)
+      this.#violate(
+        'NoDuplicateSequence',
+        `${group.name}: offset ${base} has sequence ${baseSequence} of producer ${producerId}, where ${producer.next} was due`
+      )
     }
     producer.next = baseSequence + count
   }

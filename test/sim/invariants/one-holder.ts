@@ -39,7 +39,12 @@ export class OneHolder implements Invariant {
     const others = (this.#holds.get(key) ?? []).filter(({ token, untilMs }) => token !== held.token && untilMs > fromMs)
     const other = others[0]
     if (other !== undefined && held.untilMs > fromMs) {
-      return this.#violate('OneHolder', `${held.place}: ${held.worker} got job ${held.id}, which ${other.worker} has until ${(other.untilMs / 1000).toFixed(3)}`)
+      return this.#violate(
+        'OneHolder',
+        `${held.place}: ${held.worker} got job ${held.id}, which ${other.worker} has until ${
+          (other.untilMs / 1000).toFixed(3)
+        }`
+      )
     }
     this.#holds.set(key, [...others, held])
   }

@@ -22,18 +22,30 @@ export class OneMarkerPerNumber implements Invariant {
   moved (group: GroupView): void {
     let progress = this.#progress.get(group)
     if (progress === undefined) this.#progress.set(group, progress = { ended: new Map(), seen: 0 })
-    for (; progress.seen < group.committed.length; progress.seen++) this.#look(group, progress.ended, group.committed[progress.seen]!)
+    for (; progress.seen < group.committed.length; progress.seen++) {
+      this.#look(group, progress.ended, group.committed[progress.seen]!)
+    }
   }
 
-  #look (group: GroupView, ended: Progress['ended'], { base, producerId, producerEpoch: epoch, isTransactional, marker }: Entry): void {
+  #look (
+    group: GroupView,
+    ended: Progress['ended'],
+    { base, producerId, producerEpoch: epoch, isTransactional, marker }: Entry
+  ): void {
     if (!isTransactional) return
     const last = ended.get(producerId)
     if (last !== undefined && epoch < last.epoch) {
-      this.#violate('OneMarkerPerNumber', `${group.name}: offset ${base} has epoch ${epoch} of producer ${producerId}, behind a marker of epoch ${last.epoch}`)
+      this.#violate(
+        'OneMarkerPerNumber',
+        `${group.name}: offset ${base} has epoch ${epoch} of producer ${producerId}, behind a marker of epoch ${last.epoch}`
+      )
     }
     if (marker === undefined) return
     if (last !== undefined && marker.number <= last.number) {
-      this.#violate('OneMarkerPerNumber', `${group.name}: offset ${base} ends transaction ${marker.number} of producer ${producerId}, and ${last.number} has ended before`)
+      this.#violate(
+        'OneMarkerPerNumber',
+        `${group.name}: offset ${base} ends transaction ${marker.number} of producer ${producerId}, and ${last.number} has ended before`
+      )
     }
     ended.set(producerId, { number: marker.number, epoch })
   }

@@ -36,11 +36,20 @@ export class OneOfEachId implements Invariant {
     for (const [ownId, jobs] of Map.groupBy(this.#stored.get(place) ?? [], ({ ownId }) => ownId)) {
       for (const job of jobs) {
         if (job.isKnown) {
-          if (this.#of(place, job.id).doneMs < job.askedMs) return this.#violate('OneOfEachId', `${place}: no job ${ownId} was put because of ${job.id}, which was deleted before`)
+          if (this.#of(place, job.id).doneMs < job.askedMs) {
+            return this.#violate(
+              'OneOfEachId',
+              `${place}: no job ${ownId} was put because of ${job.id}, which was deleted before`
+            )
+          }
           continue
         }
-        const other = jobs.find(({ id, atMs }) => id !== job.id && atMs < job.askedMs && this.#of(place, id).askedMs > job.atMs)
-        if (other !== undefined) return this.#violate('OneOfEachId', `${place}: job ${job.id} was put as ${ownId} while there was ${other.id}`)
+        const other = jobs.find(({ id, atMs }) =>
+          id !== job.id && atMs < job.askedMs && this.#of(place, id).askedMs > job.atMs
+        )
+        if (other !== undefined) {
+          return this.#violate('OneOfEachId', `${place}: job ${job.id} was put as ${ownId} while there was ${other.id}`)
+        }
       }
     }
   }

@@ -18,7 +18,12 @@ export class OneOwnerPerGeneration implements Invariant {
       const key = `${group}/${generation}/${partition}`
       const owner = this.#owners.get(key) ?? memberId
       this.#owners.set(key, owner)
-      if (owner !== memberId) this.#violate('OneOwnerPerGeneration', `group ${group}, generation ${generation}: partition ${partition} belongs to ${owner} and to ${memberId}`)
+      if (owner !== memberId) {
+        this.#violate(
+          'OneOwnerPerGeneration',
+          `group ${group}, generation ${generation}: partition ${partition} belongs to ${owner} and to ${memberId}`
+        )
+      }
     }
   }
 
@@ -29,9 +34,14 @@ export class OneOwnerPerGeneration implements Invariant {
   }
 
   committed ({ group, partition, generation, sentMs }: Commit): void {
-    const newer = generation === -1 ? undefined : this.#told.get(group)?.find(joined => joined.generation > generation && joined.answeredMs < sentMs)
+    const newer = generation === -1
+      ? undefined
+      : this.#told.get(group)?.find(joined => joined.generation > generation && joined.answeredMs < sentMs)
     if (newer !== undefined) {
-      this.#violate('OneOwnerPerGeneration', `group ${group}, partition ${partition}: a commit of generation ${generation} was taken, though ${newer.generation} had begun`)
+      this.#violate(
+        'OneOwnerPerGeneration',
+        `group ${group}, partition ${partition}: a commit of generation ${generation} was taken, though ${newer.generation} had begun`
+      )
     }
   }
 }

@@ -16,7 +16,12 @@ export class ProducersAgree implements Invariant {
       if (baseOffset < first) continue
       const entry = replica.entryAt(baseOffset)
       if (entry?.producerId === producerId && entry.baseSequence === baseSequence) continue
-      this.#violate('ProducersAgree', `${group.name}: broker ${replica.broker} opens its log, and knows sequence ${baseSequence} of producer ${producerId} at offset ${baseOffset}, where ${entry === undefined ? 'nothing' : 'another batch'} stands`)
+      this.#violate(
+        'ProducersAgree',
+        `${group.name}: broker ${replica.broker} opens its log, and knows sequence ${baseSequence} of producer ${producerId} at offset ${baseOffset}, where ${
+          entry === undefined ? 'nothing' : 'another batch'
+        } stands`
+      )
       return
     }
   }

@@ -12,9 +12,15 @@ export class ReadsBelowHighWatermarkStable implements Invariant {
   read (group: GroupView, baseOffset: number, crc: number): void {
     const entry = entryAt(group.committed, baseOffset)
     if (entry === undefined) {
-      this.#violate('ReadsBelowHighWatermarkStable', `${group.name}: a client was given offset ${baseOffset}, which nobody has committed`)
+      this.#violate(
+        'ReadsBelowHighWatermarkStable',
+        `${group.name}: a client was given offset ${baseOffset}, which nobody has committed`
+      )
     } else if (entry.base !== baseOffset || entry.crc !== crc) {
-      this.#violate('ReadsBelowHighWatermarkStable', `${group.name}: a client was given something else at offset ${baseOffset} than what was committed there`)
+      this.#violate(
+        'ReadsBelowHighWatermarkStable',
+        `${group.name}: a client was given something else at offset ${baseOffset} than what was committed there`
+      )
     }
   }
 }

@@ -13,6 +13,9 @@ export class ResetsAreCommitted implements Invariant {
   reset (group: GroupView, broker: number, state: Uint8Array): void {
     const { offset } = configurationsIn(state).at(-1)!
     if (offset < group.committedEnd) return
-    this.#violate('ResetsAreCommitted', `${group.name}: broker ${broker} is told of members that stand at offset ${offset}, and no more than ${group.committedEnd} is committed`)
+    this.#violate(
+      'ResetsAreCommitted',
+      `${group.name}: broker ${broker} is told of members that stand at offset ${offset}, and no more than ${group.committedEnd} is committed`
+    )
   }
 }

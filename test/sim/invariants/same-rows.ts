@@ -27,14 +27,29 @@ export class SameRows implements Invariant {
     let expected = this.#expected.get(store)
     if (expected === undefined) {
       const touched = new Set<number>()
-      this.#expected.set(store, expected = { rows: new PlainRows(({ id }) => { touched.add(id) }), from: group.committedEnd, touched })
+      this.#expected.set(
+        store,
+        expected = {
+          rows: new PlainRows(({ id }) => {
+            touched.add(id)
+          }),
+          from: group.committedEnd,
+          touched
+        }
+      )
     }
     const { rows: { rows }, from, touched } = expected
     if (store.end < from || (!expected.rows.follow(group, store.end) && touched.size === 0)) return
     const wrong = [...touched].map(id => wrongIn(store, id, rows.get(id))).find(found => found !== undefined)
     touched.clear()
-    if (wrong !== undefined) this.#violate('SameRows', `${group.name}: broker ${broker} has taken in all below ${store.end}, and ${wrong}`)
-    else if (store.rows.count !== rows.size) this.#violate('SameRows', `${group.name}: broker ${broker} has taken in all below ${store.end}, and has ${store.rows.count} messages, where ${rows.size} are right`)
+    if (wrong !== undefined) {
+      this.#violate('SameRows', `${group.name}: broker ${broker} has taken in all below ${store.end}, and ${wrong}`)
+    } else if (store.rows.count !== rows.size) {
+      this.#violate(
+        'SameRows',
+        `${group.name}: broker ${broker} has taken in all below ${store.end}, and has ${store.rows.count} messages, where ${rows.size} are right`
+      )
+    }
   }
 }
 

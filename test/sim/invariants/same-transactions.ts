@@ -25,14 +25,27 @@ export class SameTransactions implements Invariant {
   }
 }
 
-function differenceOf (what: string, found: ReadonlySet<string> = new Set(), right: ReadonlySet<string>): string | undefined {
+function differenceOf (
+  what: string,
+  found: ReadonlySet<string> = new Set(),
+  right: ReadonlySet<string>
+): string | undefined {
   const missing = right.difference(found)
   const wrong = found.difference(right)
-  return missing.size + wrong.size === 0 ? undefined : `these are ${what}: ${[...missing].join(', ')}; and these are not: ${[...wrong].join(', ')}; the other way round for`
+  return missing.size + wrong.size === 0
+    ? undefined
+    : `these are ${what}: ${[...missing].join(', ')}; and these are not: ${
+      [...wrong].join(', ')
+    }; the other way round for`
 }
 
 /** Whoever was forgotten has none. */
-function wrongNumber (found: ReadonlyMap<number, number> = new Map(), right: ReadonlyMap<number, number>): string | undefined {
+function wrongNumber (
+  found: ReadonlyMap<number, number> = new Map(),
+  right: ReadonlyMap<number, number>
+): string | undefined {
   const wrong = [...right].find(([producerId, number]) => found.get(producerId) !== number)
-  return wrong === undefined ? undefined : `producer ${wrong[0]} has ended transaction ${wrong[1]}, and ${found.get(wrong[0])} for`
+  return wrong === undefined
+    ? undefined
+    : `producer ${wrong[0]} has ended transaction ${wrong[1]}, and ${found.get(wrong[0])} for`
 }

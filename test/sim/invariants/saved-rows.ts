@@ -50,7 +50,12 @@ export class SavedRows implements Invariant {
       found.follow(group)
       for (const id of new Set([...found.rows.keys(), ...right.rows.keys()])) {
         const wrong = difference(id, found.rows.get(id), right.rows.get(id))
-        if (wrong !== undefined) return this.#violate('SavedRows', `${group.name}: whoever starts with the file of rows that broker ${broker} has written at ${end} ${wrong}`)
+        if (wrong !== undefined) {
+          return this.#violate(
+            'SavedRows',
+            `${group.name}: whoever starts with the file of rows that broker ${broker} has written at ${end} ${wrong}`
+          )
+        }
       }
     }
   }

@@ -20,9 +20,12 @@ export class SingleLeaderPerTerm implements Invariant {
       leaders.set(replica.term, replica)
       group.leaders.set(replica.term, replica.broker)
     } else if (other !== replica) {
-      this.#violate('SingleLeaderPerTerm', other.broker === replica.broker
-        ? `${group.name}: broker ${replica.broker} leads again in term ${replica.term} after a restart`
-        : `${group.name}: brokers ${other.broker} and ${replica.broker} both lead in term ${replica.term}`)
+      this.#violate(
+        'SingleLeaderPerTerm',
+        other.broker === replica.broker
+          ? `${group.name}: broker ${replica.broker} leads again in term ${replica.term} after a restart`
+          : `${group.name}: brokers ${other.broker} and ${replica.broker} both lead in term ${replica.term}`
+      )
     }
   }
 }

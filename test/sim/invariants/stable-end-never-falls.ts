@@ -14,7 +14,12 @@ export class StableEndNeverFalls implements Invariant {
     const { reader, place, term, stableEnd } = seen
     const key = `${reader} ${place}`
     const before = this.#seen.get(key)
-    if (before?.term === term && stableEnd < before.stableEnd) this.#violate('StableEndNeverFalls', `${reader} was told of stable end ${stableEnd} of ${place} in term ${term}, after ${before.stableEnd}`)
+    if (before?.term === term && stableEnd < before.stableEnd) {
+      this.#violate(
+        'StableEndNeverFalls',
+        `${reader} was told of stable end ${stableEnd} of ${place} in term ${term}, after ${before.stableEnd}`
+      )
+    }
     this.#seen.set(key, seen)
   }
 }

@@ -10,6 +10,11 @@ export class StoppedForReason implements Invariant {
   }
 
   producerStopped ({ who, errorCode, reason }: ProducerStopped): void {
-    if (reason === undefined) this.#violate('StoppedForReason', `${who} was told ${errorCode}, though nobody has taken its place, and its time is not up`)
+    if (reason === undefined) {
+      this.#violate(
+        'StoppedForReason',
+        `${who} was told ${errorCode}, though nobody has taken its place, and its time is not up`
+      )
+    }
   }
 }

@@ -19,7 +19,12 @@ export class StoredOnce implements Invariant {
     const key = `${place} ${producerId} ${baseSequence}`
     const before = this.#offsets.get(key)
     if (before === undefined) this.#offsets.set(key, baseOffset)
-    else if (before !== baseOffset) this.#violate('StoredOnce', `${place}: the batch at sequence ${baseSequence} of producer ${producerId} was stored at offset ${before}, and then at ${baseOffset}`)
+    else if (before !== baseOffset) {
+      this.#violate(
+        'StoredOnce',
+        `${place}: the batch at sequence ${baseSequence} of producer ${producerId} was stored at offset ${before}, and then at ${baseOffset}`
+      )
+    }
   }
 
   moved (group: GroupView): void {
@@ -28,7 +33,12 @@ export class StoredOnce implements Invariant {
       const known = rows = new PlainRows(({ type, id, ownId, tube }) => {
         if (type !== ControlType.put || ownId === '') return
         for (const [other, row] of known.rows) {
-          if (row.ownId === ownId && row.tube === tube) this.#violate('StoredOnce', `${group.name}: messages ${other} and ${id} are pending, and have the same own id ${ownId}`)
+          if (row.ownId === ownId && row.tube === tube) {
+            this.#violate(
+              'StoredOnce',
+              `${group.name}: messages ${other} and ${id} are pending, and have the same own id ${ownId}`
+            )
+          }
         }
       })
       this.#rows.set(group, rows)

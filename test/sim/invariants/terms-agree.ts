@@ -14,7 +14,10 @@ export class TermsAgree implements Invariant {
     for (const { base, term } of entries) {
       const said = log.termAt(base as Offset)
       if (said === term) continue
-      this.#violate('TermsAgree', `${group.name}: broker ${broker} opens its log, and takes offset ${base} for one of term ${said}; the batch is of term ${term}`)
+      this.#violate(
+        'TermsAgree',
+        `${group.name}: broker ${broker} opens its log, and takes offset ${base} for one of term ${said}; the batch is of term ${term}`
+      )
       return
     }
   }

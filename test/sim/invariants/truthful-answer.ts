@@ -24,19 +24,34 @@ export class TruthfulAnswer implements Invariant {
     const named = `${message.place}: message ${message.number}, stored at offset ${message.offset},`
     const before = this.#ended.get(message)
     if (state === PendingStatus.unknown) {
-      if (!mayBeForgotten && message.isDelayed && message.storedMs < sentMs) this.#violate('TruthfulAnswer', `${named} is said to be unknown`)
+      if (!mayBeForgotten && message.isDelayed && message.storedMs < sentMs) {
+        this.#violate('TruthfulAnswer', `${named} is said to be unknown`)
+      }
     } else if (state === PendingStatus.waiting) {
-      if (before !== undefined && before.knownMs < sentMs) this.#violate('TruthfulAnswer', `${named} is said to wait, and had ended with state ${before.state} before`)
+      if (before !== undefined && before.knownMs < sentMs) {
+        this.#violate('TruthfulAnswer', `${named} is said to wait, and had ended with state ${before.state} before`)
+      }
     } else if (before === undefined) this.#ended.set(message, { state, knownMs: answeredMs })
-    else if (before.state !== state) this.#violate('TruthfulAnswer', `${named} is said to have ended with state ${state}, and with ${before.state} before`)
+    else if (before.state !== state) {
+      this.#violate(
+        'TruthfulAnswer',
+        `${named} is said to have ended with state ${state}, and with ${before.state} before`
+      )
+    }
   }
 
   delayedEnded ({ message, reads, isListed, mayBeExpired }: DelayedEnd): void {
     const ended = this.#ended.get(message)
     if (ended === undefined) return
     const named = `${message.place}: message ${message.number}, stored at offset ${message.offset},`
-    if (isListed) this.#violate('TruthfulAnswer', `${named} is pending, and was said to have ended with state ${ended.state}`)
-    if (ended.state === PendingStatus.cancelled && reads > 0) this.#violate('TruthfulAnswer', `${named} was said to be cancelled, and was delivered`)
-    if (ended.state === PendingStatus.delivered && reads === 0 && !mayBeExpired) this.#violate('TruthfulAnswer', `${named} was said to be delivered, and nobody can read it`)
+    if (isListed) {
+      this.#violate('TruthfulAnswer', `${named} is pending, and was said to have ended with state ${ended.state}`)
+    }
+    if (ended.state === PendingStatus.cancelled && reads > 0) {
+      this.#violate('TruthfulAnswer', `${named} was said to be cancelled, and was delivered`)
+    }
+    if (ended.state === PendingStatus.delivered && reads === 0 && !mayBeExpired) {
+      this.#violate('TruthfulAnswer', `${named} was said to be delivered, and nobody can read it`)
+    }
   }
 }

@@ -22,8 +22,15 @@ export class VotesKept implements Invariant {
       if (Number(owner) !== broker) continue
       const state = found(group)
       // A vote of the same term may have come to the disk, and the broker ended before it was called saved.
-      if (state !== undefined && (state.term > term || (state.term === term && (vote === nobody || state.vote === vote)))) continue
-      this.#violate('VotesKept', `${group}: broker ${broker} saved a vote for ${vote} in term ${term}, and finds ${state === undefined ? 'nothing' : `one for ${state.vote} in term ${state.term}`}`)
+      if (
+        state !== undefined && (state.term > term || (state.term === term && (vote === nobody || state.vote === vote)))
+      ) continue
+      this.#violate(
+        'VotesKept',
+        `${group}: broker ${broker} saved a vote for ${vote} in term ${term}, and finds ${
+          state === undefined ? 'nothing' : `one for ${state.vote} in term ${state.term}`
+        }`
+      )
     }
   }
 }

@@ -7,7 +7,14 @@ export const acknowledgeBeforeSync: Mutation = {
   scenario: 'crashing-leaders',
   plant: () => {
     const truth = Object.getOwnPropertyDescriptor(ReplicaLog.prototype, 'durableEnd')!
-    Object.defineProperty(ReplicaLog.prototype, 'durableEnd', { configurable: true, get (this: ReplicaLog) { return this.endOffset } })
-    return () => { Object.defineProperty(ReplicaLog.prototype, 'durableEnd', truth) }
+    Object.defineProperty(ReplicaLog.prototype, 'durableEnd', {
+      configurable: true,
+      get (this: ReplicaLog) {
+        return this.endOffset
+      }
+    })
+    return () => {
+      Object.defineProperty(ReplicaLog.prototype, 'durableEnd', truth)
+    }
   }
 }

@@ -26,8 +26,18 @@ import { takeOldGeneration } from './take-old-generation.ts'
 import { acknowledgeCommitEarly, releaseByWatermark, tellGenerationEarly } from './tell-groups-early.ts'
 import { keepFailedFile, loseVoteInRewrite, trustUnsynced } from './trust-the-disk.ts'
 import {
-  fetchPendingOffsets, followWithoutMarkers, forgetAbortedFiles, forgetEarlierAborted, forgetMarkerNumbers, goOnWithoutMarkers, keepCutMarkers,
-  leaveTransactionsOpen, repeatMarkers, takeOffsetsOfOthers, tellIdentityEarly, trustOldYes
+  fetchPendingOffsets,
+  followWithoutMarkers,
+  forgetAbortedFiles,
+  forgetEarlierAborted,
+  forgetMarkerNumbers,
+  goOnWithoutMarkers,
+  keepCutMarkers,
+  leaveTransactionsOpen,
+  repeatMarkers,
+  takeOffsetsOfOthers,
+  tellIdentityEarly,
+  trustOldYes
 } from './transactions.ts'
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
@@ -95,6 +105,8 @@ export const mutations: readonly Mutation[] = [
 /** @throws Error  there is none of that name */
 export function mutationOf (name: string): Mutation {
   const found = mutations.find(mutation => mutation.name === name)
-  if (found === undefined) throw new Error(`there is no planted bug ${name}; there are ${mutations.map(({ name }) => name).join(', ')}`)
+  if (found === undefined) {
+    throw new Error(`there is no planted bug ${name}; there are ${mutations.map(({ name }) => name).join(', ')}`)
+  }
   return found
 }

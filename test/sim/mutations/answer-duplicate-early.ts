@@ -5,9 +5,10 @@ export const answerDuplicateEarly: Mutation = {
   name: 'answer-duplicate-early',
   bug: 'a batch that is sent again is acknowledged before the original is committed',
   scenario: 'stalled-followers',
-  plant: () => override(ProducerState.prototype, 'check', truth => function (this: ProducerState, ...batch) {
-    const check = truth.call(this, ...batch)
-    // As if the original stood before the log's start.
-    return check.kind === 'duplicate' ? { ...check, lastOffset: -1 } : check
-  })
+  plant: () => override(ProducerState.prototype, 'check', truth =>
+    function (this: ProducerState, ...batch) {
+      const check = truth.call(this, ...batch)
+      // As if the original stood before the log's start.
+      return check.kind === 'duplicate' ? { ...check, lastOffset: -1 } : check
+    })
 }

@@ -11,7 +11,9 @@ export const readUnconfirmed: Mutation = {
   plant: () => {
     const truth = Object.getOwnPropertyDescriptor(Leader.prototype, 'confirmedRound')!
     Object.defineProperty(Leader.prototype, 'confirmedRound', { configurable: true, get: () => Infinity })
-    return () => { Object.defineProperty(Leader.prototype, 'confirmedRound', truth) }
+    return () => {
+      Object.defineProperty(Leader.prototype, 'confirmedRound', truth)
+    }
   }
 }
 
@@ -19,17 +21,19 @@ export const promoteWithAmnesia: Mutation = {
   name: 'promote-with-amnesia',
   bug: 'a learner that has lost what it once acknowledged becomes a voter',
   walk: 'group',
-  plant: () => override(Leader.prototype, 'step', truth => function (this: Leader, message) {
-    truth.call(this, message.kind === 'entries-appended' ? { ...message, amnesia: false } : message)
-  })
+  plant: () => override(Leader.prototype, 'step', truth =>
+    function (this: Leader, message) {
+      truth.call(this, message.kind === 'entries-appended' ? { ...message, amnesia: false } : message)
+    })
 }
 
 export const resetWithUncommitted: Mutation = {
   name: 'reset-with-uncommitted',
   bug: 'a follower that begins anew is told of a change of the members that is not committed',
   walk: 'group',
-  plant: () => override(ReplicaState.prototype, 'snapshot', truth => function (this: ReplicaState, below) {
-    const [form, , owner] = decode<unknown[]>(truth.call(this, below))
-    return encode([form, this.configurations.entries, owner])
-  })
+  plant: () => override(ReplicaState.prototype, 'snapshot', truth =>
+    function (this: ReplicaState, below) {
+      const [form, , owner] = decode<unknown[]>(truth.call(this, below))
+      return encode([form, this.configurations.entries, owner])
+    })
 }

@@ -12,17 +12,21 @@ export const commitOlderTerm: Mutation = {
     const count = (raft: Raft): void => {
       const { leading, self, log } = raft
       if (leading === undefined) return
-      const ends = raft.configurations.current.voters.map(member => member === self ? log.durableEnd : leading.progress.get(member)?.match ?? 0 as Offset)
+      const ends = raft.configurations.current.voters.map(member =>
+        member === self ? log.durableEnd : leading.progress.get(member)?.match ?? 0 as Offset
+      )
       raft.advanceHighWatermark(Math.min(quorumEnd(ends), log.endOffset) as Offset)
     }
-    const durable = override(Raft.prototype, 'durable', truth => function (this: Raft) {
-      truth.call(this)
-      count(this)
-    })
-    const step = override(Raft.prototype, 'step', truth => function (this: Raft, message) {
-      truth.call(this, message)
-      if (message.kind === 'entries-appended') count(this)
-    })
+    const durable = override(Raft.prototype, 'durable', truth =>
+      function (this: Raft) {
+        truth.call(this)
+        count(this)
+      })
+    const step = override(Raft.prototype, 'step', truth =>
+      function (this: Raft, message) {
+        truth.call(this, message)
+        if (message.kind === 'entries-appended') count(this)
+      })
     return () => {
       durable()
       step()

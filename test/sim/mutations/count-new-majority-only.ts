@@ -8,11 +8,16 @@ export const countNewMajorityOnly: Mutation = {
   name: 'count-new-majority-only',
   bug: 'while the members change only the new ones must agree',
   scenario: 'moves',
-  plant: () => override(Raft.prototype, 'step', truth => function (this: Raft, message) {
-    truth.call(this, message)
-    const { leading, self, log, configurations: { current } } = this
-    if (message.kind !== 'entries-appended' || leading === undefined || !isJoint(current) || !leading.hasCommitted) return
-    const ends = current.voters.map(member => member === self ? log.durableEnd : leading.progress.get(member)?.match ?? 0 as Offset)
-    this.advanceHighWatermark(Math.min(quorumEnd(ends), log.endOffset) as Offset)
-  })
+  plant: () => override(Raft.prototype, 'step', truth =>
+    function (this: Raft, message) {
+      truth.call(this, message)
+      const { leading, self, log, configurations: { current } } = this
+      if (message.kind !== 'entries-appended' || leading === undefined || !isJoint(current) || !leading.hasCommitted) {
+        return
+      }
+      const ends = current.voters.map(member =>
+        member === self ? log.durableEnd : leading.progress.get(member)?.match ?? 0 as Offset
+      )
+      this.advanceHighWatermark(Math.min(quorumEnd(ends), log.endOffset) as Offset)
+    })
 }

@@ -8,16 +8,18 @@ export const keepCutTerms: Mutation = {
   name: 'keep-cut-terms',
   bug: 'the list of terms on disk is not written anew when the log is cut',
   walk: 'log',
-  plant: () => override(LeaderEpochs.prototype, 'truncate', truth => function (this: LeaderEpochs, end) {
-    const { version } = this
-    truth.call(this, end)
-    this.version = version
-  })
+  plant: () => override(LeaderEpochs.prototype, 'truncate', truth =>
+    function (this: LeaderEpochs, end) {
+      const { version } = this
+      truth.call(this, end)
+      this.version = version
+    })
 }
 
 export const keepCutTermAtStart: Mutation = {
   name: 'keep-cut-term-at-start',
-  bug: 'a start keeps the term that began at the first offset it scans, though the log was cut there and has a batch of an older term now',
+  bug:
+    'a start keeps the term that began at the first offset it scans, though the log was cut there and has a batch of an older term now',
   walk: 'log',
   plant: () => override(LeaderEpochs, 'decode', truth => bytes => {
     const epochs = truth.call(LeaderEpochs, bytes)
@@ -31,7 +33,7 @@ export const keepCutTermAtStart: Mutation = {
 
 export const keepCutProducers: Mutation = {
   name: 'keep-cut-producers',
-  bug: 'snapshots of the producers\' sequences stay on disk when the log is cut below them',
+  bug: "snapshots of the producers' sequences stay on disk when the log is cut below them",
   walk: 'log',
   plant: () => override(StateSnapshots.prototype, 'truncate', () => async () => {})
 }

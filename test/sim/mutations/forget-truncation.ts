@@ -11,7 +11,8 @@ export const forgetTruncatedTerms: Mutation = {
 
 export const forgetTruncatedProducers: Mutation = {
   name: 'forget-truncated-producers',
-  bug: 'when the log is cut the producers keep the sequences of what was cut off, so that its repetition is a duplicate',
+  bug:
+    'when the log is cut the producers keep the sequences of what was cut off, so that its repetition is a duplicate',
   walk: 'producers',
   plant: () => override(ProducerState.prototype, 'truncate', () => () => {})
 }

@@ -7,16 +7,21 @@ export const endReservationsEarly: Mutation = {
   name: 'end-reservations-early',
   bug: 'the time that a worker has for a job ends a second too early',
   scenario: 'jobs',
-  plant: () => override(Reservations.prototype, 'set', truth => function (this: Reservations, row, id, token, deadlineMs) { truth.call(this, row, id, token, deadlineMs - 1000) })
+  plant: () =>
+    override(Reservations.prototype, 'set', truth =>
+      function (this: Reservations, row, id, token, deadlineMs) {
+        truth.call(this, row, id, token, deadlineMs - 1000)
+      })
 }
 
 export const forgetNumbers: Mutation = {
   name: 'forget-numbers',
   bug: 'followers do not note which numbers jobs have got, and give them again when they lead',
   scenario: 'jobs',
-  plant: () => override(PartitionState.prototype, 'put', truth => function (this: PartitionState, batch, offset) {
-    const { highestJob } = this
-    truth.call(this, batch, offset)
-    this.highestJob = highestJob
-  })
+  plant: () => override(PartitionState.prototype, 'put', truth =>
+    function (this: PartitionState, batch, offset) {
+      const { highestJob } = this
+      truth.call(this, batch, offset)
+      this.highestJob = highestJob
+    })
 }

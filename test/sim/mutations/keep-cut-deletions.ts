@@ -7,11 +7,12 @@ export const keepCutDeletions: Mutation = {
   name: 'keep-cut-deletions',
   bug: 'a deletion whose records a failed sync took back deletes those that come in their place',
   walk: 'deletions',
-  plant: () => override(LogStarts.prototype, 'truncate', truth => function (this: LogStarts, end: Offset) {
-    const { committed } = this
-    truth.call(this, end)
-    this.committed = committed
-  })
+  plant: () => override(LogStarts.prototype, 'truncate', truth =>
+    function (this: LogStarts, end: Offset) {
+      const { committed } = this
+      truth.call(this, end)
+      this.committed = committed
+    })
 }
 
 export const keepOwnDeletions: Mutation = {

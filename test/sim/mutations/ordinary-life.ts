@@ -26,16 +26,17 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'doubt-twice',
     bug: 'a half message that the wheel names twice in a turn gets two entries that put it in doubt',
     scenario: 'wheel-repeats',
-    plant: () => override(HalfMessages.prototype, 'due', truth => function (this: HalfMessages, rows, ...rest) {
-      truth.call(this, rows, ...rest)
-      const repeated = rows.filter((row, index) => rows.indexOf(row) < index)
-      const undo = undoAll(
-        override(BusyRows.prototype, 'has', () => () => false),
-        override(BusyRows.prototype, 'add', () => () => {})
-      )
-      truth.call(this, repeated, ...rest)
-      undo()
-    })
+    plant: () => override(HalfMessages.prototype, 'due', truth =>
+      function (this: HalfMessages, rows, ...rest) {
+        truth.call(this, rows, ...rest)
+        const repeated = rows.filter((row, index) => rows.indexOf(row) < index)
+        const undo = undoAll(
+          override(BusyRows.prototype, 'has', () => () => false),
+          override(BusyRows.prototype, 'add', () => () => {})
+        )
+        truth.call(this, repeated, ...rest)
+        undo()
+      })
   },
   {
     name: 'take-late-end',
@@ -47,22 +48,25 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'serve-while-loading',
     bug: 'the job queue begins with a store that its file of rows replaces a moment later',
     scenario: 'idle-queue',
-    plant: () => override(LogFold.prototype, 'hasReached', () => function (this: LogFold, offset) {
-      return this.store.end >= offset
-    })
+    plant: () => override(LogFold.prototype, 'hasReached', () =>
+      function (this: LogFold, offset) {
+        return this.store.end >= offset
+      })
   },
   {
     name: 'acknowledge-pause-early',
     bug: 'a change of a pause is acknowledged before it is committed',
     scenario: 'stalled-queue',
-    plant: () => override(Pauses.prototype, 'ask', ask => function (this: Pauses, request, out) {
-      const undo = override(JobEntries.prototype, 'change', truth => function (this: JobEntries, row, columns, done) {
-        truth.call(this, row, columns, () => {})
-        done(undefined, out)
+    plant: () => override(Pauses.prototype, 'ask', ask =>
+      function (this: Pauses, request, out) {
+        const undo = override(JobEntries.prototype, 'change', truth =>
+          function (this: JobEntries, row, columns, done) {
+            truth.call(this, row, columns, () => {})
+            done(undefined, out)
+          })
+        ask.call(this, request, out)
+        undo()
       })
-      ask.call(this, request, out)
-      undo()
-    })
   },
   {
     name: 'begin-ttr-early',
@@ -71,15 +75,19 @@ export const ordinaryLife: readonly Mutation[] = [
     plant: () => {
       let [askedMs, nowMs] = [0, 0]
       return undoAll(
-        override(Partition.prototype, 'receive', truth => function (this: Partition, message, out, now) {
-          nowMs = now
-          truth.call(this, message, out, now)
+        override(Partition.prototype, 'receive', truth =>
+          function (this: Partition, message, out, now) {
+            nowMs = now
+            truth.call(this, message, out, now)
+          }),
+        overrideWithin(JobQueue.prototype, 'ask', () => () => {
+          askedMs = nowMs
         }),
-        overrideWithin(JobQueue.prototype, 'ask', () => () => { askedMs = nowMs }),
         override(Reservations.prototype, 'restart', () => () => {}),
-        override(Reservations.prototype, 'set', truth => function (this: Reservations, row, id, token, deadlineMs) {
-          truth.call(this, row, id, token, deadlineMs - (nowMs - askedMs))
-        })
+        override(Reservations.prototype, 'set', truth =>
+          function (this: Reservations, row, id, token, deadlineMs) {
+            truth.call(this, row, id, token, deadlineMs - (nowMs - askedMs))
+          })
       )
     }
   },
@@ -99,17 +107,22 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'restart-timeouts',
     bug: 'a new coordinator gives each open transaction its whole timeout again',
     scenario: 'abandoned-transactions',
-    plant: () => overrideWithin(TransactionCoordinator.prototype, 'led', () =>
-      override(BrokerClock.prototype, 'wallMs', () => () => 0))
+    plant: () =>
+      overrideWithin(
+        TransactionCoordinator.prototype,
+        'led',
+        () => override(BrokerClock.prototype, 'wallMs', () => () => 0)
+      )
   },
   {
     name: 'deliver-below-floor',
     bug: 'deliveries go on until the disk is full',
     scenario: 'full-disk-deliveries',
-    plant: () => undoAll(
-      overrideGetter(Room.prototype, 'isShortForDeliveries', () => () => false),
-      overrideGetter(Room.prototype, 'allowsDelivery', () => () => true)
-    )
+    plant: () =>
+      undoAll(
+        overrideGetter(Room.prototype, 'isShortForDeliveries', () => () => false),
+        overrideGetter(Room.prototype, 'allowsDelivery', () => () => true)
+      )
   },
   {
     name: 'keep-unsynced-files',
@@ -119,12 +132,18 @@ export const ordinaryLife: readonly Mutation[] = [
   },
   {
     name: 'share-every-start',
-    bug: 'a leader writes down each move of its log\'s start, also the expiry of the last such batch',
+    bug: "a leader writes down each move of its log's start, also the expiry of the last such batch",
     scenario: 'idle-with-short-retention',
-    plant: () => overrideWithin(Deletions.prototype, 'share', () =>
-      overrideGetter(ReadableLog.prototype, 'segments', truth => function (this: ReadableLog) {
-        return truth.call(this).map(segment => Object.create(segment, { maxTimestamp: { value: 0 } }))
-      }))
+    plant: () =>
+      overrideWithin(
+        Deletions.prototype,
+        'share',
+        () =>
+          overrideGetter(ReadableLog.prototype, 'segments', truth =>
+            function (this: ReadableLog) {
+              return truth.call(this).map(segment => Object.create(segment, { maxTimestamp: { value: 0 } }))
+            })
+      )
   },
   {
     name: 'keep-large-segments',
@@ -136,8 +155,9 @@ export const ordinaryLife: readonly Mutation[] = [
     name: 'snapshot-only-when-synced',
     bug: 'a replica saves a snapshot only at a moment when its disk has the whole log',
     scenario: 'slow-controller',
-    plant: () => override(Log.prototype, 'checkpoint', truth => function (this: Log, out, states) {
-      truth.call(this, out, this.durableEndOffset < this.logEndOffset ? undefined : states)
-    })
+    plant: () => override(Log.prototype, 'checkpoint', truth =>
+      function (this: Log, out, states) {
+        truth.call(this, out, this.durableEndOffset < this.logEndOffset ? undefined : states)
+      })
   }
 ]

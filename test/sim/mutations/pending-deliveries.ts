@@ -16,18 +16,25 @@ export const deliverBeforeFold: Mutation = {
     // While it looks where its lead begins, the log seems to be empty.
     let isLooking = false
     const takeOut = [
-      override(Pending.prototype, 'advance', truth => function (this: Pending, out, now) {
-        isLooking = true
-        truth.call(this, out, now)
-        isLooking = false
-      }),
-      override(LogFold.prototype, 'advance', truth => function (this: LogFold, out) {
-        isLooking = false
-        truth.call(this, out)
-      }),
-      overrideGetter(Log.prototype, 'logEndOffset', truth => function (this: Log) { return isLooking ? 0 as Offset : truth.call(this) })
+      override(Pending.prototype, 'advance', truth =>
+        function (this: Pending, out, now) {
+          isLooking = true
+          truth.call(this, out, now)
+          isLooking = false
+        }),
+      override(LogFold.prototype, 'advance', truth =>
+        function (this: LogFold, out) {
+          isLooking = false
+          truth.call(this, out)
+        }),
+      overrideGetter(Log.prototype, 'logEndOffset', truth =>
+        function (this: Log) {
+          return isLooking ? 0 as Offset : truth.call(this)
+        })
     ]
-    return () => { for (const one of takeOut) one() }
+    return () => {
+      for (const one of takeOut) one()
+    }
   }
 }
 
@@ -45,24 +52,33 @@ export const pickWithoutMark: Mutation = {
   plant: () => {
     let picked: Array<() => void> | undefined
     const takeOut = [
-      override(Deliveries.prototype, 'advance', truth => function (this: Deliveries, store, out) {
-        picked = []
-        truth.call(this, store, out)
-        const marks = picked
-        picked = undefined
-        if (marks.length > 0) waiting.set(this, [...waiting.get(this) ?? [], ...marks])
-      }),
-      override(Deliveries.prototype, 'bodiesRead', truth => function (this: Deliveries, message, store, dateMs, out) {
-        for (const mark of waiting.get(this) ?? []) mark()
-        waiting.delete(this)
-        truth.call(this, message, store, dateMs, out)
-      }),
-      override(BusyRows.prototype, 'add', truth => function (this: BusyRows, row) {
-        if (picked === undefined) truth.call(this, row)
-        else picked.push(() => { if (!this.has(row)) truth.call(this, row) })
-      })
+      override(Deliveries.prototype, 'advance', truth =>
+        function (this: Deliveries, store, out) {
+          picked = []
+          truth.call(this, store, out)
+          const marks = picked
+          picked = undefined
+          if (marks.length > 0) waiting.set(this, [...waiting.get(this) ?? [], ...marks])
+        }),
+      override(Deliveries.prototype, 'bodiesRead', truth =>
+        function (this: Deliveries, message, store, dateMs, out) {
+          for (const mark of waiting.get(this) ?? []) mark()
+          waiting.delete(this)
+          truth.call(this, message, store, dateMs, out)
+        }),
+      override(BusyRows.prototype, 'add', truth =>
+        function (this: BusyRows, row) {
+          if (picked === undefined) truth.call(this, row)
+          else {
+            picked.push(() => {
+              if (!this.has(row)) truth.call(this, row)
+            })
+          }
+        })
     ]
-    return () => { for (const one of takeOut) one() }
+    return () => {
+      for (const one of takeOut) one()
+    }
   }
 }
 
@@ -75,9 +91,17 @@ export const deliverByTicks: Mutation = {
   scenario: 'deliveries',
   plant: () => {
     const takeOut = [
-      override(TimingWheel.prototype, 'insert', truth => function (this: TimingWheel, owner, row, due) { return truth.call(this, owner, row, due - due % tickMs) }),
-      override(Deliveries.prototype, 'due', truth => function (this: Deliveries, rows, nowMs, store) { truth.call(this, rows, nowMs + tickMs, store) })
+      override(TimingWheel.prototype, 'insert', truth =>
+        function (this: TimingWheel, owner, row, due) {
+          return truth.call(this, owner, row, due - due % tickMs)
+        }),
+      override(Deliveries.prototype, 'due', truth =>
+        function (this: Deliveries, rows, nowMs, store) {
+          truth.call(this, rows, nowMs + tickMs, store)
+        })
     ]
-    return () => { for (const one of takeOut) one() }
+    return () => {
+      for (const one of takeOut) one()
+    }
   }
 }

@@ -13,10 +13,12 @@ export const ignoreCarried: Mutation = {
   name: 'ignore-carried',
   bug: 'a message that was written again is passed over where its first place is not in the log any more',
   scenario: 'short-retention',
-  plant: () => override(Rows.prototype, 'set', truth => function (this: Rows, id, columns, place) {
-    const isPassedOver = columns instanceof EntryCursor && columns.type === ControlType.carried && this.find(id) === -1
-    return isPassedOver ? 0 : truth.call(this, id, columns, place)
-  })
+  plant: () => override(Rows.prototype, 'set', truth =>
+    function (this: Rows, id, columns, place) {
+      const isPassedOver = columns instanceof EntryCursor && columns.type === ControlType.carried &&
+        this.find(id) === -1
+      return isPassedOver ? 0 : truth.call(this, id, columns, place)
+    })
 }
 
 export const removeBodies: Mutation = {
@@ -30,25 +32,39 @@ export const splitJoined: Mutation = {
   name: 'split-joined',
   bug: 'a file of rows begins between a joined entry and the batch that it belongs to',
   scenario: 'deliveries',
-  plant: () => overrideGetter(PendingStore.prototype, 'settledEnd', () => function (this: PendingStore) { return this.end })
+  plant: () =>
+    overrideGetter(PendingStore.prototype, 'settledEnd', () =>
+      function (this: PendingStore) {
+        return this.end
+      })
 }
 
 export const forgetPutSequences: Mutation = {
   name: 'forget-put-sequences',
   bug: 'followers do not note the sequence of a batch in which all messages are delayed',
   scenario: 'deliveries',
-  plant: () => override(PartitionState.prototype, 'put', () => function (this: PartitionState, _batch, offset) { this.pendingFrom ??= offset as Offset })
+  plant: () =>
+    override(PartitionState.prototype, 'put', () =>
+      function (this: PartitionState, _batch, offset) {
+        this.pendingFrom ??= offset as Offset
+      })
 }
 
 export const leaveOutFiller: Mutation = {
   name: 'leave-out-filler',
   bug: 'a reader gets nothing where only hidden batches are left',
   scenario: 'deliveries',
-  plant: () => override(SegmentReader.prototype, 'read', truth => function (this: SegmentReader, directory, plan, bytesMax, minOneBatch, done) {
-    truth.call(this, directory, plan, bytesMax, minOneBatch, (error, lease, position) => {
-      const isFiller = lease !== undefined && hiddenTypeOf(lease.bytes, 0) === ControlType.filler
-      if (isFiller) lease.release()
-      done(error, isFiller ? undefined : lease, position)
-    })
-  })
+  plant: () =>
+    override(
+      SegmentReader.prototype,
+      'read',
+      truth =>
+        function (this: SegmentReader, directory, plan, bytesMax, minOneBatch, done) {
+          truth.call(this, directory, plan, bytesMax, minOneBatch, (error, lease, position) => {
+            const isFiller = lease !== undefined && hiddenTypeOf(lease.bytes, 0) === ControlType.filler
+            if (isFiller) lease.release()
+            done(error, isFiller ? undefined : lease, position)
+          })
+        }
+    )
 }

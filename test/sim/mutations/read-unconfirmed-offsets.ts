@@ -13,9 +13,16 @@ export const readUnconfirmedOffsets: Mutation = {
       override(StateMachineHost.prototype, 'read', () => (current, out) => current(true, out)),
       // Whoever is cut off waits for the controller too, mostly until he is deposed.
       override(CurrentMetadata.prototype, 'answer', () => ({ replyTo, correlation }, out) => {
-        out.tell<MetadataRead>(replyTo, { kind: 'metadata-read', correlation, errorCode: ErrorCode.NONE, errorMessage: null })
+        out.tell<MetadataRead>(replyTo, {
+          kind: 'metadata-read',
+          correlation,
+          errorCode: ErrorCode.NONE,
+          errorMessage: null
+        })
       })
     ]
-    return () => { for (const one of takeOut) one() }
+    return () => {
+      for (const one of takeOut) one()
+    }
   }
 }

@@ -7,8 +7,9 @@ export const resumeTerm: Mutation = {
   name: 'resume-term',
   bug: 'a restart goes on in the term it had, as if it had never voted in it: a leader leads in it again',
   scenario: 'crashing-leaders',
-  plant: () => override(HardStateStore.prototype, 'get', truth => function (this: HardStateStore, group) {
-    const state = truth.call(this, group)
-    return state === undefined || state.term === 0 ? state : { term: state.term - 1 as Term, vote: nobody }
-  })
+  plant: () => override(HardStateStore.prototype, 'get', truth =>
+    function (this: HardStateStore, group) {
+      const state = truth.call(this, group)
+      return state === undefined || state.term === 0 ? state : { term: state.term - 1 as Term, vote: nobody }
+    })
 }

@@ -18,7 +18,10 @@ const { values } = parseArgs({
   }
 })
 
-interface Result { readonly isFound: boolean, readonly text: string }
+interface Result {
+  readonly isFound: boolean
+  readonly text: string
+}
 
 const chosen = values.only?.split(',').map(mutationOf) ?? mutations
 const from = Number(values.from)

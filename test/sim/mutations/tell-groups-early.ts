@@ -8,11 +8,18 @@ import { override, type Mutation } from './mutation.ts'
 
 /** @param kind  of the entry that is decided */
 export function tellBeforeLog (kind: (GroupEntry | TransactionEntry)['kind']): () => void {
-  return override(StateMachineHost.prototype, 'decide', truth => function (this: StateMachineHost<GroupEntry | TransactionEntry, never>, entries, decided, out) {
-    if ((entries as ReadonlyArray<GroupEntry | TransactionEntry>)[0]?.kind !== kind) return truth.call(this, entries, decided, out)
-    truth.call(this, entries, () => {}, out)
-    decided(true, out)
-  })
+  return override(
+    StateMachineHost.prototype,
+    'decide',
+    truth =>
+      function (this: StateMachineHost<GroupEntry | TransactionEntry, never>, entries, decided, out) {
+        if ((entries as ReadonlyArray<GroupEntry | TransactionEntry>)[0]?.kind !== kind) {
+          return truth.call(this, entries, decided, out)
+        }
+        truth.call(this, entries, () => {}, out)
+        decided(true, out)
+      }
+  )
 }
 
 export const tellGenerationEarly: Mutation = {
@@ -36,26 +43,34 @@ interface Waiting {
 
 export const releaseByWatermark: Mutation = {
   name: 'release-by-watermark',
-  bug: 'who waits at a deposed coordinator is told of success when the high watermark of the next one passes the offset',
+  bug:
+    'who waits at a deposed coordinator is told of success when the high watermark of the next one passes the offset',
   scenario: 'changing-coordinators',
   plant: () => {
     const waiting = new WeakMap<object, Waiting[]>()
     const takeOut = [
-      override(LogEntries.prototype, 'add', truth => function (this: object, batch) {
-        if (batch.decided.length > 0) waiting.set(this, [...waiting.get(this) ?? [], { endOffset: batch.endOffset, decided: batch.decided }])
-        truth.call(this as never, batch)
-      }),
-      override(LogEntries.prototype, 'takeDecided', truth => function (this: object) {
-        truth.call(this as never)
-        return []
-      }),
-      override(LogEntries.prototype, 'commit', truth => function (this: object, highWatermark) {
-        truth.call(this as never, highWatermark)
-        const all = waiting.get(this) ?? []
-        waiting.set(this, all.filter(({ endOffset }) => endOffset > highWatermark))
-        return all.filter(({ endOffset }) => endOffset <= highWatermark).flatMap(({ decided }) => decided)
-      })
+      override(LogEntries.prototype, 'add', truth =>
+        function (this: object, batch) {
+          if (batch.decided.length > 0) {
+            waiting.set(this, [...waiting.get(this) ?? [], { endOffset: batch.endOffset, decided: batch.decided }])
+          }
+          truth.call(this as never, batch)
+        }),
+      override(LogEntries.prototype, 'takeDecided', truth =>
+        function (this: object) {
+          truth.call(this as never)
+          return []
+        }),
+      override(LogEntries.prototype, 'commit', truth =>
+        function (this: object, highWatermark) {
+          truth.call(this as never, highWatermark)
+          const all = waiting.get(this) ?? []
+          waiting.set(this, all.filter(({ endOffset }) => endOffset > highWatermark))
+          return all.filter(({ endOffset }) => endOffset <= highWatermark).flatMap(({ decided }) => decided)
+        })
     ]
-    return () => { for (const one of takeOut) one() }
+    return () => {
+      for (const one of takeOut) one()
+    }
   }
 }

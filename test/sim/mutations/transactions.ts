@@ -32,49 +32,54 @@ export const forgetEarlierAborted: Mutation = {
   name: 'forget-earlier-aborted',
   bug: 'a read that begins in the middle of an aborted transaction gives the rest of it',
   scenario: 'transactions-without-partition',
-  plant: () => override(AbortedRanges.prototype, 'touching', truth => function (this: AbortedRanges, start, end, max) {
-    const answer = truth.call(this, start, end, max)
-    return { ...answer, ranges: answer.ranges.filter(({ first }) => first >= start) }
-  })
+  plant: () => override(AbortedRanges.prototype, 'touching', truth =>
+    function (this: AbortedRanges, start, end, max) {
+      const answer = truth.call(this, start, end, max)
+      return { ...answer, ranges: answer.ranges.filter(({ first }) => first >= start) }
+    })
 }
 
 export const forgetAbortedFiles: Mutation = {
   name: 'forget-aborted-files',
   bug: 'a snapshot does not say for which segments a file has what was aborted',
   walk: 'aborted',
-  plant: () => override(Transactions.prototype, 'snapshot', truth => function (this: Transactions, isWhole) {
-    const [settledEnd, transactions, aborted, filedEnd] = truth.call(this, isWhole)
-    return [settledEnd, transactions, aborted, filedEnd, []]
-  })
+  plant: () => override(Transactions.prototype, 'snapshot', truth =>
+    function (this: Transactions, isWhole) {
+      const [settledEnd, transactions, aborted, filedEnd] = truth.call(this, isWhole)
+      return [settledEnd, transactions, aborted, filedEnd, []]
+    })
 }
 
 export const goOnWithoutMarkers: Mutation = {
   name: 'go-on-without-markers',
   bug: 'a partition whose log has lost the end of transactions does not begin anew',
   walk: 'aborted',
-  plant: () => override(PartitionState.prototype, 'truncate', truth => function (this: PartitionState, end) {
-    truth.call(this, end)
-    this.isOutdated = false
-  })
+  plant: () => override(PartitionState.prototype, 'truncate', truth =>
+    function (this: PartitionState, end) {
+      truth.call(this, end)
+      this.isOutdated = false
+    })
 }
 
 export const forgetMarkerNumbers: Mutation = {
   name: 'forget-marker-numbers',
   bug: 'a snapshot does not say which transactions of a producer have ended',
   scenario: 'transactions-without-partition',
-  plant: () => override(ProducerState.prototype, 'snapshot', truth => function (this: ProducerState, below) {
-    const [forgotten, ...rows] = decode<[number, ...unknown[][]]>(truth.call(this, below))
-    return encode([forgotten, ...rows.map(row => row.slice(0, 5))])
-  })
+  plant: () => override(ProducerState.prototype, 'snapshot', truth =>
+    function (this: ProducerState, below) {
+      const [forgotten, ...rows] = decode<[number, ...unknown[][]]>(truth.call(this, below))
+      return encode([forgotten, ...rows.map(row => row.slice(0, 5))])
+    })
 }
 
 export const followWithoutMarkers: Mutation = {
   name: 'follow-without-markers',
   bug: 'followers do not note the ends of transactions',
   scenario: 'transactions-without-partition',
-  plant: () => override(PartitionState.prototype, 'apply', truth => function (this: PartitionState, batch) {
-    if (!isMarker(batch, 0)) truth.call(this, batch)
-  })
+  plant: () => override(PartitionState.prototype, 'apply', truth =>
+    function (this: PartitionState, batch) {
+      if (!isMarker(batch, 0)) truth.call(this, batch)
+    })
 }
 
 export const tellIdentityEarly: Mutation = {
@@ -88,23 +93,26 @@ export const leaveTransactionsOpen: Mutation = {
   name: 'leave-transactions-open',
   bug: 'a new coordinator does not go on with the ends of its predecessor',
   scenario: 'transactions-without-coordinator',
-  plant: () => override(TransactionCoordinator.prototype, 'led', truth => function (this: TransactionCoordinator, out, now) {
-    const restore = override(Endings.prototype, 'begin', () => () => {})
-    truth.call(this, out, now)
-    restore()
-  })
+  plant: () =>
+    override(TransactionCoordinator.prototype, 'led', truth =>
+      function (this: TransactionCoordinator, out, now) {
+        const restore = override(Endings.prototype, 'begin', () => () => {})
+        truth.call(this, out, now)
+        restore()
+      })
 }
 
 export const trustOldYes: Mutation = {
   name: 'trust-old-yes',
-  bug: 'a partition takes a coordinator\'s yes to a transaction that has ended meanwhile',
+  bug: "a partition takes a coordinator's yes to a transaction that has ended meanwhile",
   walk: 'joins',
-  plant: () => override(Joins.prototype, 'answered', truth => function (this: Joins, reply, out, now) {
-    const restore = override(ProducerState.prototype, 'endedOf', () => () => undefined)
-    const isTaken = truth.call(this, reply, out, now)
-    restore()
-    return isTaken
-  })
+  plant: () => override(Joins.prototype, 'answered', truth =>
+    function (this: Joins, reply, out, now) {
+      const restore = override(ProducerState.prototype, 'endedOf', () => () => undefined)
+      const isTaken = truth.call(this, reply, out, now)
+      restore()
+      return isTaken
+    })
 }
 
 export const fetchPendingOffsets: Mutation = {
@@ -118,7 +126,8 @@ export const takeOffsetsOfOthers: Mutation = {
   name: 'take-offsets-of-others',
   bug: 'a transaction commits offsets for partitions that another member has now',
   scenario: 'chain',
-  plant: () => override(Group.prototype, 'checkCommit', truth => function (this: Group, request, now, isPart) {
-    return isPart === true ? ErrorCode.NONE : truth.call(this, request, now, isPart)
-  })
+  plant: () => override(Group.prototype, 'checkCommit', truth =>
+    function (this: Group, request, now, isPart) {
+      return isPart === true ? ErrorCode.NONE : truth.call(this, request, now, isPart)
+    })
 }

@@ -6,9 +6,10 @@ export const trustOldMetadata: Mutation = {
   name: 'trust-old-metadata',
   bug: 'a broker takes what it has replayed of the metadata for all that is committed, and removes files by it',
   walk: 'replicas',
-  plant: () => override(Forwards.prototype, 'add', truth => function (this: Forwards, request, answer, to, out, now) {
-    if (request.kind !== 'read-metadata') return truth.call(this, request, answer, to, out, now)
-    answer({ kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null }, out)
-    return undefined
-  })
+  plant: () => override(Forwards.prototype, 'add', truth =>
+    function (this: Forwards, request, answer, to, out, now) {
+      if (request.kind !== 'read-metadata') return truth.call(this, request, answer, to, out, now)
+      answer({ kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null }, out)
+      return undefined
+    })
 }

@@ -8,7 +8,12 @@ export const trustUnsynced: Mutation = {
   name: 'trust-unsynced',
   bug: 'after a loss of power a log is trusted as far as it was written, not as far as it was synced',
   walk: 'log',
-  plant: () => override(Log, 'open', truth => (options, replay) => truth.call(Log, { ...options, bootId: 'the only boot' }, replay))
+  plant: () =>
+    override(
+      Log,
+      'open',
+      truth => (options, replay) => truth.call(Log, { ...options, bootId: 'the only boot' }, replay)
+    )
 }
 
 export const keepFailedFile: Mutation = {
@@ -24,13 +29,17 @@ export const loseVoteInRewrite: Mutation = {
   walk: 'votes',
   plant: () => override(HardStateStore, 'open', truth => async (disk, folder) => {
     let isOpen = false
-    const store = await truth.call(HardStateStore, new Proxy(disk, {
-      get: (disk, name) => {
-        if (name === 'syncFolder' && isOpen) return async () => {}
-        const value: unknown = Reflect.get(disk, name)
-        return typeof value === 'function' ? value.bind(disk) : value
-      }
-    }), folder)
+    const store = await truth.call(
+      HardStateStore,
+      new Proxy(disk, {
+        get: (disk, name) => {
+          if (name === 'syncFolder' && isOpen) return async () => {}
+          const value: unknown = Reflect.get(disk, name)
+          return typeof value === 'function' ? value.bind(disk) : value
+        }
+      }),
+      folder
+    )
     isOpen = true
     return store
   })

@@ -21,9 +21,11 @@ export const drills = {
   'lagging-follower': {
     story: 'a follower is far behind when the only other one takes over',
     shape: { producers: producers(3, 60), valueBytesMax: 400, config: { performanceMaxBatchBytes: 1024 } },
-    script: times(2, {
-      fault: 'kill', on: 'follower', meanwhile: [{ waitMs: 500 }, { fault: 'deaf', on: 'leader', forMs: 1000 }]
-    }, { waitMs: 2000 })
+    script: times(
+      2,
+      { fault: 'kill', on: 'follower', meanwhile: [{ waitMs: 500 }, { fault: 'deaf', on: 'leader', forMs: 1000 }] },
+      { waitMs: 2000 }
+    )
   },
   'stalled-followers': {
     story: 'both followers sync so slowly that producers send their batches again',
@@ -45,7 +47,10 @@ export const drills = {
         on: 'second',
         strength: 0.1,
         meanwhile: [{
-          fault: 'stalled-disk', on: 'third', strength: 0.1, meanwhile: [{ moveTo: ['first', 'spare', 'other spare'] }]
+          fault: 'stalled-disk',
+          on: 'third',
+          strength: 0.1,
+          meanwhile: [{ moveTo: ['first', 'spare', 'other spare'] }]
         }]
       },
       { moveTo: ['second', 'third', 'first'] }

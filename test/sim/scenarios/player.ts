@@ -52,7 +52,9 @@ export class Player {
 
   #findSubject (): void {
     const { client, subject } = this.#options
-    const look = (): void => { if (subject() === undefined) client.refresh(look) }
+    const look = (): void => {
+      if (subject() === undefined) client.refresh(look)
+    }
     look()
     this.#until('the subject exists', () => subject() !== undefined)
     this.#group = subject()!
@@ -109,7 +111,11 @@ export class Player {
     const request = { electionType: 0, topics: [{ name: client.topic, partitions: [0] }], timeoutMs }
     let isOver = false
     const ask = (): void => {
-      if (!isOver) client.call(client.anyServer(), electLeaders, 2, request, () => { client.later(retryMs, ask) })
+      if (!isOver) {
+        client.call(client.anyServer(), electLeaders, 2, request, () => {
+          client.later(retryMs, ask)
+        })
+      }
     }
     ask()
     this.#until(`broker ${broker.number} leads`, () => this.#leader === broker)
@@ -150,8 +156,8 @@ export class Player {
     const broker = role === 'leader'
       ? this.#leader
       : role === 'follower'
-        ? brokers.find(broker => broker !== this.#leader && this.#voters.includes(broker.number))
-        : this.#cast.get(role)
+      ? brokers.find(broker => broker !== this.#leader && this.#voters.includes(broker.number))
+      : this.#cast.get(role)
     if (broker === undefined) throw new Error(`no broker has the role "${role}"`)
     return broker
   }
@@ -159,7 +165,9 @@ export class Player {
   /** Faults act within an event, so that the promises which they start are settled. */
   #inEvent<T> (name: string, work: () => T): T {
     const results: T[] = []
-    this.#field.world.plan(0, name, undefined, () => { results.push(work()) })
+    this.#field.world.plan(0, name, undefined, () => {
+      results.push(work())
+    })
     this.#until(name, () => results.length > 0)
     return results[0]!
   }

@@ -200,9 +200,11 @@ export const regressions = {
   // The connection for batches was never made again, and nothing arrived any more (peers.ts).
   'connection-to-dying-peer': {
     story: 'a follower loses its power while its peers connect to it in vain',
-    script: times(3,
+    script: times(
+      3,
       { fault: 'pause', on: 'second', meanwhile: [pause(900), { fault: 'crash', on: 'second' }] },
-      { fault: 'kill', on: 'third', forMs: 1500 })
+      { fault: 'kill', on: 'third', forMs: 1500 }
+    )
   },
   // Replaying what the others had committed for it hit an assertion (metadata/entries.ts).
   'controller-loses-entries': {
@@ -235,18 +237,23 @@ export const regressions = {
   'failed-vote-then-restart': {
     story: 'disk operations of a follower fail during elections, and it is started again',
     shape: { partitions: 4 },
-    script: times(3, {
-      fault: 'failed-io', on: 'second', meanwhile: [{ fault: 'kill', on: 'first', forMs: 1000 }]
-    }, { fault: 'kill', on: 'second' }, pause(500))
+    script: times(
+      3,
+      { fault: 'failed-io', on: 'second', meanwhile: [{ fault: 'kill', on: 'first', forMs: 1000 }] },
+      { fault: 'kill', on: 'second' },
+      pause(500)
+    )
   },
   // The late request gave back the jobs that its repetition had got, and two workers had them (job-claim.ts).
   'late-reservation': {
     story: 'requests for jobs arrive after their workers have repeated them over new connections',
     subject: 'jobs',
     shape: { ...quiet, jobs: { ...jobs, putters: 2, bodiesMs: 30 } },
-    script: times(2,
+    script: times(
+      2,
       { fault: 'pause', on: 'leader', forMs: 300 },
       { fault: 'clients-cut-off', on: 'leader', forMs: 4200 },
-      pause(1500))
+      pause(1500)
+    )
   }
 } as const satisfies Record<string, Scenario>

@@ -34,13 +34,13 @@ export interface MoveStep {
 }
 
 export type Step =
-  | FaultStep
-  | MoveStep
+  FaultStep |
+  MoveStep |
   /** Has the leader hand over to another voter, and waits until that one leads. */
-  | { readonly handTo: Role }
-  | { readonly waitMs: number }
+  { readonly handTo: Role } |
+  { readonly waitMs: number } |
   /** Waits until the trace has had this note about a broker since the script began. */
-  | { readonly awaitNote: string, readonly on: Role }
+  { readonly awaitNote: string, readonly on: Role }
 
 export interface Scenario {
   /** What happens, in one sentence. */

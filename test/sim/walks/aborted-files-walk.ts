@@ -99,7 +99,9 @@ class AbortedFilesWalk {
     if (found !== stableEnd) return `the stable end is ${stableEnd}, and counts as ${found}`
     if (stableEnd <= log.logStartOffset) return undefined
     const from = log.logStartOffset + this.#draws.below(stableEnd - log.logStartOffset)
-    const wanted = this.#entries.filter(entry => isFor.get(entry) === true && entry.end > from && entry.end <= stableEnd)
+    const wanted = this.#entries.filter(entry =>
+      isFor.get(entry) === true && entry.end > from && entry.end <= stableEnd
+    )
     const seen = await this.#read(from, stableEnd)
     const bases = wanted.map(({ base }) => base).join(' ')
     return seen === bases ? undefined : `from ${from} to ${stableEnd} readers get ${seen}, not ${bases}`
@@ -144,8 +146,20 @@ class AbortedFilesWalk {
       const batch = producerId < 0
         ? batchOf(1, 20)
         : marker === undefined
-          ? buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence: 0, records: Array.from({ length: 1 + draws.below(3) }, () => ({ value: 'x'.repeat(draws.below(60)) })) })
-          : markerBatch({ producerId, epoch: 0, number: ++this.#number, isCommit: marker === 'commit', coordinatorTerm: 1 }, 1000)
+        ? buildBatch({
+          attributes: 0x10,
+          producerId,
+          producerEpoch: 0,
+          baseSequence: 0,
+          records: Array.from({ length: 1 + draws.below(3) }, () => ({ value: 'x'.repeat(draws.below(60)) }))
+        })
+        : markerBatch({
+          producerId,
+          epoch: 0,
+          number: ++this.#number,
+          isCommit: marker === 'commit',
+          coordinatorTerm: 1
+        }, 1000)
       const base = this.#host.append(batch)
       stamp(batch, 0, base, 1)
       this.#state.apply(batch)
@@ -171,7 +185,9 @@ class AbortedFilesWalk {
     const { transactions } = this.#state
     if (transactions === undefined) return
     const isFull = this.#draws.once(6)
-    if (isFull) this.#disk.fault = (operation, path) => operation === 'write' && path.includes('.aborted') ? 'ENOSPC' : undefined
+    if (isFull) {
+      this.#disk.fault = (operation, path) => operation === 'write' && path.includes('.aborted') ? 'ENOSPC' : undefined
+    }
     fileAborted(transactions, this.#host.log, this.#host)
     this.deeds.push(`file up to ${transactions.filedEnd}${isFull ? ', on a full disk' : ''}`)
     if (!isFull && this.#draws.once(3)) return this.#host.drain()
@@ -186,7 +202,9 @@ class AbortedFilesWalk {
   /** What was committed may be lost, too, if the broker does not know that it was. */
   async #truncate (): Promise<void> {
     const { log } = this.#host
-    const places = this.#entries.map(({ base }) => base).filter(base => base >= log.highWatermark && base >= log.logStartOffset)
+    const places = this.#entries.map(({ base }) => base).filter(base =>
+      base >= log.highWatermark && base >= log.logStartOffset
+    )
     if (places.length === 0) return
     const end = this.#draws.pick(places) as Offset
     this.deeds.push(`cut ${end}`)
@@ -203,7 +221,9 @@ class AbortedFilesWalk {
 
   async #delete (): Promise<void> {
     const { log } = this.#host
-    const ends = this.#entries.map(({ end }) => end).filter(end => end > log.logStartOffset && end <= log.snapshotOffset)
+    const ends = this.#entries.map(({ end }) => end).filter(end =>
+      end > log.logStartOffset && end <= log.snapshotOffset
+    )
     if (ends.length === 0) return
     const end = this.#draws.pick(ends) as Offset
     this.deeds.push(`delete before ${end}`)
@@ -242,7 +262,9 @@ class AbortedFilesWalk {
     const { log } = this.#host
     if (this.#config.flush !== 'interval') return
     const end = log.logEndOffset
-    if (this.#draws.once(2)) this.#disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') ? 'EIO' : undefined
+    if (this.#draws.once(2)) {
+      this.#disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') ? 'EIO' : undefined
+    }
     log.maintain(this.#nowMs += 1000, this.#host)
     await this.#jobsDone()
     this.#disk.fault = undefined
@@ -256,8 +278,9 @@ class AbortedFilesWalk {
   async #restart (how: 'kill' | 'crash' | 'close' | 'outdated'): Promise<void> {
     const { log } = this.#host
     this.deeds.push(how)
-    if (how === 'close' || how === 'outdated') await log.close(how === 'close' && this.#draws.once(2) ? this.#state.snapshot() : undefined)
-    else {
+    if (how === 'close' || how === 'outdated') {
+      await log.close(how === 'close' && this.#draws.once(2) ? this.#state.snapshot() : undefined)
+    } else {
       this.#disk = this.#disk[how]()
       if (how === 'crash') this.#boot++
     }
@@ -268,8 +291,19 @@ class AbortedFilesWalk {
 
   async #open (sameProcess = false): Promise<void> {
     const state = this.#state = new PartitionState()
-    const replay: LogReplay = { snapshot: bytes => state.restore(bytes), gap: () => state.missed(), batch: bytes => state.apply(bytes) }
-    this.#host = await LogHost.open({ directory, disk: this.#disk, config: this.#config, pool: new BlockPool(65536, 4096), bootId: `boot ${this.#boot}`, replay })
+    const replay: LogReplay = {
+      snapshot: bytes => state.restore(bytes),
+      gap: () => state.missed(),
+      batch: bytes => state.apply(bytes)
+    }
+    this.#host = await LogHost.open({
+      directory,
+      disk: this.#disk,
+      config: this.#config,
+      pool: new BlockPool(65536, 4096),
+      bootId: `boot ${this.#boot}`,
+      replay
+    })
     if (!sameProcess) this.#reader = new SegmentReader({ disk: this.#disk })
   }
 }

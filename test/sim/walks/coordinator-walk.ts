@@ -31,7 +31,9 @@ class Partition {
     if (number === undefined && open?.epoch !== epoch) return false
     if (number !== undefined) {
       if ((this.#ended.get(producerId) ?? 0) >= number) return false
-      if (open !== undefined && open.number !== number) throw new Error(`transaction ${number} begins while ${open.number} is open in a partition`)
+      if (open !== undefined && open.number !== number) {
+        throw new Error(`transaction ${number} begins while ${open.number} is open in a partition`)
+      }
       this.open.set(producerId, open ??= { epoch, number, written: [] })
     }
     const one: Written = { tag, outcome: 'open' }
@@ -43,7 +45,9 @@ class Partition {
   end ({ producerId, number, isCommit }: TransactionMarker): void {
     if ((this.#ended.get(producerId) ?? 0) >= number) return
     const open = this.open.get(producerId)
-    if (open !== undefined && open.number !== number) throw new Error(`the marker of transaction ${number} ends ${open.number}`)
+    if (open !== undefined && open.number !== number) {
+      throw new Error(`the marker of transaction ${number} ends ${open.number}`)
+    }
     for (const one of open?.written ?? []) one.outcome = isCommit ? 'committed' : 'aborted'
     this.open.delete(producerId)
     this.#ended.set(producerId, number)
@@ -51,9 +55,9 @@ class Partition {
 }
 
 type Deed =
-  | { readonly kind: 'init', readonly from: Identity }
-  | { readonly kind: 'add' | 'ask', readonly partition: number }
-  | { readonly kind: 'end', readonly isCommit: boolean }
+  { readonly kind: 'init', readonly from: Identity } |
+  { readonly kind: 'add' | 'ask', readonly partition: number } |
+  { readonly kind: 'end', readonly isCommit: boolean }
 
 interface Producer {
   readonly name: number
@@ -91,11 +95,22 @@ class World {
   constructor (draws: Draws) {
     this.#draws = draws
     this.#changes = draws.once(2)
-    this.kit = new TransactionKit({ config: { epochMax: draws.pick([0, 1, 2, 100]), waitingMax: draws.pick([3, 100]) }, limits: { questionsMax: draws.pick([1, 3, 100]), markersMax: draws.pick([1, 10]) } })
+    this.kit = new TransactionKit({
+      config: { epochMax: draws.pick([0, 1, 2, 100]), waitingMax: draws.pick([3, 100]) },
+      limits: { questionsMax: draws.pick([1, 3, 100]), markersMax: draws.pick([1, 10]) }
+    })
     this.kit.participant = undefined
     this.kit.commits = false
     this.#producers = Array.from({ length: draws.pick([3, 6]) }, (_, name) => ({
-      name, transactionalId: `t${name % 3}`, isNew: draws.once(2), connection: ++this.#connection, identity: nobody, tag: 0, joined: [], mustAbort: false, under: undefined
+      name,
+      transactionalId: `t${name % 3}`,
+      isNew: draws.once(2),
+      connection: ++this.#connection,
+      identity: nobody,
+      tag: 0,
+      joined: [],
+      mustAbort: false,
+      under: undefined
     }))
   }
 
@@ -105,8 +120,11 @@ class World {
     else if (kind < 28) this.#commit()
     else if (kind < 35) this.#deliver()
     else if (kind < 36) this.#late.splice(this.#draws.below(this.#late.length), 1)[0]?.()
-    else if (kind < 37) for (const [partition, markers] of this.#lateMarkers.entries()) for (const marker of markers.splice(0, 1)) this.#partitions[partition]!.end(marker)
-    else if (kind < 38 && this.#changes) this.#takeOver()
+    else if (kind < 37) {
+      for (const [partition, markers] of this.#lateMarkers.entries()) {
+        for (const marker of markers.splice(0, 1)) this.#partitions[partition]!.end(marker)
+      }
+    } else if (kind < 38 && this.#changes) this.#takeOver()
     else if (kind < 39) this.kit.advance(this.#draws.pick([10, 100, 1000, 5000, 60_000]))
     else this.kit.hasController = !this.kit.hasController
   }
@@ -136,7 +154,7 @@ class World {
       this.#markers.set(key, isCommit)
     }
     const fate = this.#draws.below(10)
-    if (fate < 8) for (const marker of question.markers) this.#partitions[partition]!.end(marker)
+    if (fate < 8) { for (const marker of question.markers) this.#partitions[partition]!.end(marker) }
     else if (fate === 8) this.#lateMarkers[partition]!.push(...question.markers)
     if (fate < 7) this.kit.reply(question)
     else this.kit.reply(question, { kind: 'undeliverable', reason: 'expired' } as Omit<Reply, 'correlation'>)
@@ -162,11 +180,15 @@ class World {
     if (identity === nobody) return { kind: 'init', from: nobody }
     if (this.#draws.once(15)) return { kind: 'init', from: identity }
     const isEmpty = joined.length === 0
-    if (mustAbort || ((producer.isNew || !isEmpty) && this.#draws.once(3))) return { kind: 'end', isCommit: !mustAbort && !isEmpty && !this.#draws.once(3) }
+    if (mustAbort || ((producer.isNew || !isEmpty) && this.#draws.once(3))) {
+      return { kind: 'end', isCommit: !mustAbort && !isEmpty && !this.#draws.once(3) }
+    }
     if (tag === 0) producer.tag = ++this.#tag
     const partition = this.#draws.pick(partitions)
     if (!producer.isNew && !joined.includes(partition)) return { kind: 'add', partition }
-    return this.#partitions[partition]!.write(identity, producer.tag) ? this.#next(producer) : { kind: 'ask', partition }
+    return this.#partitions[partition]!.write(identity, producer.tag)
+      ? this.#next(producer)
+      : { kind: 'ask', partition }
   }
 
   #ask (producer: Producer, deed: Deed): void {
@@ -174,13 +196,21 @@ class World {
     const fields = { transactionalId, connection }
     const send = (): number => {
       switch (deed.kind) {
-        case 'init': return this.kit.sendInit({ ...fields, ...deed.from })
-        case 'add': return this.kit.sendJoin(identity, { ...fields, topics: parts('a', deed.partition) })
-        case 'ask': return this.kit.sendJoin(identity, { transactionalId, topics: parts('a', deed.partition), adds: isNew })
-        case 'end': return this.kit.sendEnd(identity, { ...fields, isCommit: deed.isCommit, raisesEpoch: isNew })
+        case 'init':
+          return this.kit.sendInit({ ...fields, ...deed.from })
+        case 'add':
+          return this.kit.sendJoin(identity, { ...fields, topics: parts('a', deed.partition) })
+        case 'ask':
+          return this.kit.sendJoin(identity, { transactionalId, topics: parts('a', deed.partition), adds: isNew })
+        case 'end':
+          return this.kit.sendEnd(identity, { ...fields, isCommit: deed.isCommit, raisesEpoch: isNew })
       }
     }
-    this.deeds.push(`${name} of ${transactionalId} (${identity.producerId}/${identity.epoch}) in ${producer.tag}: ${JSON.stringify(deed)}`)
+    this.deeds.push(
+      `${name} of ${transactionalId} (${identity.producerId}/${identity.epoch}) in ${producer.tag}: ${
+        JSON.stringify(deed)
+      }`
+    )
     if (deed.kind !== 'ask' && this.#draws.once(10)) {
       this.#late.push(send)
       producer.under = { deed, correlation: -1 }
@@ -188,15 +218,19 @@ class World {
   }
 
   #hear (producer: Producer, deed: Deed, answer: TransactionReply): void {
-    const { errorCode } = answer.kind as string === 'undeliverable' ? { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE } : answer as { errorCode: number }
+    const { errorCode } = answer.kind as string === 'undeliverable'
+      ? { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+      : answer as { errorCode: number }
     this.deeds.push(`${producer.name} hears ${errorCode} of ${deed.kind}`)
     switch (errorCode) {
-      case ErrorCode.NONE: return this.#succeed(producer, deed, answer)
+      case ErrorCode.NONE:
+        return this.#succeed(producer, deed, answer)
       case ErrorCode.NETWORK_EXCEPTION:
         producer.connection = ++this.#connection
         return this.#ask(producer, deed)
       case ErrorCode.COORDINATOR_NOT_AVAILABLE:
-      case ErrorCode.CONCURRENT_TRANSACTIONS: return this.#ask(producer, deed)
+      case ErrorCode.CONCURRENT_TRANSACTIONS:
+        return this.#ask(producer, deed)
       case ErrorCode.TRANSACTION_ABORTABLE:
         producer.mustAbort = true
         return
@@ -207,7 +241,8 @@ class World {
         else this.#end(producer, undefined)
         producer.identity = nobody
         return
-      default: throw new Error(`error ${errorCode} for ${JSON.stringify(deed)}`)
+      default:
+        throw new Error(`error ${errorCode} for ${JSON.stringify(deed)}`)
     }
   }
 
@@ -217,12 +252,16 @@ class World {
       else this.#end(producer, 'aborted')
       producer.identity = { producerId: answer.producerId, epoch: answer.epoch }
       const key = `${answer.producerId}/${answer.epoch}`
-      if ((this.#given.get(key) ?? producer.name) !== producer.name) throw new Error(`${key} was given to ${this.#given.get(key)} and ${producer.name}`)
+      if ((this.#given.get(key) ?? producer.name) !== producer.name) {
+        throw new Error(`${key} was given to ${this.#given.get(key)} and ${producer.name}`)
+      }
       this.#given.set(key, producer.name)
     } else if (answer.kind === 'transaction-joined' && 'partition' in deed) {
       if (answer.missing.length > 0) producer.mustAbort = true
       else if (deed.kind === 'add') producer.joined.push(deed.partition)
-      else if (this.#partitions[deed.partition]!.write(producer.identity, producer.tag, answer.number)) producer.joined.push(deed.partition)
+      else if (this.#partitions[deed.partition]!.write(producer.identity, producer.tag, answer.number)) {
+        producer.joined.push(deed.partition)
+      }
     }
   }
 
@@ -247,7 +286,9 @@ class World {
       }
       this.kit.advance(2000)
     }
-    for (const { id, phase } of this.kit.log.table.rows.values()) if (phase === 'open' || phase === 'ending') throw new Error(`the transaction of ${id} does not end`)
+    for (const { id, phase } of this.kit.log.table.rows.values()) {
+      if (phase === 'open' || phase === 'ending') throw new Error(`the transaction of ${id} does not end`)
+    }
     const outcomes = new Map<number, Set<string>>()
     for (const { open, written } of this.#partitions) {
       if (open.size > 0) throw new Error('a transaction stays open in a partition')
@@ -255,7 +296,9 @@ class World {
     }
     for (const [tag, found] of outcomes) {
       const told = this.#told.get(tag) ?? [...found][0]!
-      if (found.size > 1 || !found.has(told)) throw new Error(`a transaction counts as ${told}, and its records are ${[...found].join(' and ')} (${tag})`)
+      if (found.size > 1 || !found.has(told)) {
+        throw new Error(`a transaction counts as ${told}, and its records are ${[...found].join(' and ')} (${tag})`)
+      }
     }
   }
 }

@@ -41,7 +41,11 @@ class DeletionsWalk {
     this.#synced = flush === 'always'
     this.#isToBeJoined = initial.length === 1 && draws.once(2)
     this.deeds.push(`${initial.length}${this.#isToBeJoined ? ' and a learner' : ''} with ${flush}`)
-    this.#cluster = new PartitionCluster({ seed, initial, config: { flush, flushIntervalMs: 100, segmentBytesMax: draws.pick([300, 1500]), indexIntervalBytes: 100 } })
+    this.#cluster = new PartitionCluster({
+      seed,
+      initial,
+      config: { flush, flushIntervalMs: 100, segmentBytesMax: draws.pick([300, 1500]), indexIntervalBytes: 100 }
+    })
   }
 
   async run (): Promise<string | undefined> {
@@ -64,9 +68,11 @@ class DeletionsWalk {
     const { leader, live, nodes } = this.#cluster
     const dead = [...nodes.values()].find(({ running }) => !running)
     const kind = draws.below(12)
-    if (kind < 4 && leader !== undefined) for (let count = 1 + draws.below(4); count > 0; count--) this.#produce(leader)
-    else if (kind < 6 && leader !== undefined) this.#delete(leader, Math.max(0, leader.replica.highWatermark - draws.pick([0, 0, 0, 3])))
-    else if (kind < 8 && dead !== undefined) {
+    if (kind < 4 && leader !== undefined) {
+      for (let count = 1 + draws.below(4); count > 0; count--) this.#produce(leader)
+    } else if (kind < 6 && leader !== undefined) {
+      this.#delete(leader, Math.max(0, leader.replica.highWatermark - draws.pick([0, 0, 0, 3])))
+    } else if (kind < 8 && dead !== undefined) {
       this.deeds.push(`start ${dead.member}`)
       dead.start()
     } else if (live.length > 0) this.#harm(draws.pick(live), kind)
@@ -102,7 +108,12 @@ class DeletionsWalk {
 
   #delete (node: Replying, end: number): void {
     this.deeds.push(`delete below ${end} at ${node.member}`)
-    const request = { node, correlation: this.#cluster.ask(node, { kind: 'delete-records', offset: end }), number: ++this.#count, end }
+    const request = {
+      node,
+      correlation: this.#cluster.ask(node, { kind: 'delete-records', offset: end }),
+      number: ++this.#count,
+      end
+    }
     this.#open.push(request)
     this.#deletions.push(request)
   }
@@ -112,7 +123,8 @@ class DeletionsWalk {
     this.deeds.push(`${how} at ${node.member}`)
     let failures = 1
     // A truncation that is not synced may be undone by a loss of power. Then the log counts as damaged, which these replicas cannot repair.
-    const fails = (path: string): boolean => path.endsWith('.log') && node.log.refusal !== 'truncating' && node.log.refusal !== 'broken'
+    const fails = (path: string): boolean =>
+      path.endsWith('.log') && node.log.refusal !== 'truncating' && node.log.refusal !== 'broken'
     node.disk.fault = (operation, path) => operation === failing && fails(path) && failures-- > 0 ? code : undefined
   }
 
@@ -121,7 +133,9 @@ class DeletionsWalk {
       const answer = this.#cluster.answer(request.node, request.correlation)
       if (answer === undefined) return true
       if (answer.errorCode === 0 && request.value !== undefined) this.#stored.set(answer.baseOffset, request)
-      if (answer.errorCode === 0 && request.end !== undefined) this.#deletedEnd = Math.max(this.#deletedEnd, request.end)
+      if (answer.errorCode === 0 && request.end !== undefined) {
+        this.#deletedEnd = Math.max(this.#deletedEnd, request.end)
+      }
       return false
     })
   }
@@ -147,7 +161,9 @@ class DeletionsWalk {
     for (const { member, log: { logStartOffset } } of this.#cluster.live) {
       for (const [offset, { number, value }] of this.#stored) {
         const isDeleted = offset < logStartOffset
-        if (isDeleted && !this.#deletions.some(deletion => deletion.number > number && deletion.end! > offset)) return `${member} has deleted ${value}, at offset ${offset}`
+        if (isDeleted && !this.#deletions.some(deletion => deletion.number > number && deletion.end! > offset)) {
+          return `${member} has deleted ${value}, at offset ${offset}`
+        }
       }
     }
     return undefined
@@ -158,12 +174,16 @@ class DeletionsWalk {
     if (!this.#synced) return undefined
     for (const node of this.#cluster.live) {
       const { member, log: { logStartOffset } } = node
-      if (logStartOffset < this.#deletedEnd) return `${member} begins at ${logStartOffset}, and all below ${this.#deletedEnd} was deleted`
+      if (logStartOffset < this.#deletedEnd) {
+        return `${member} begins at ${logStartOffset}, and all below ${this.#deletedEnd} was deleted`
+      }
       const values = new Map(node.batches().map(({ base, bytes }) => [base, bytes]))
       for (const [offset, { value }] of this.#stored) {
         const bytes = values.get(offset)
         const found = bytes === undefined ? 'nothing' : recordsIn(bytes)[0]?.value
-        if (offset >= logStartOffset && found !== value) return `${member} has ${found} at offset ${offset}, not ${value}`
+        if (offset >= logStartOffset && found !== value) {
+          return `${member} has ${found} at offset ${offset}, not ${value}`
+        }
       }
     }
     return undefined

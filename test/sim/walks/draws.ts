@@ -8,8 +8,14 @@ export class Draws {
     this.#chance = seededChance(seed)
   }
 
-  below (end: number): number { return Math.floor(this.#chance.next() * end) }
-  pick<T> (items: readonly T[]): T { return items[this.below(items.length)]! }
+  below (end: number): number {
+    return Math.floor(this.#chance.next() * end)
+  }
+  pick<T> (items: readonly T[]): T {
+    return items[this.below(items.length)]!
+  }
   /** True once in `times`, about. */
-  once (times: number): boolean { return this.#chance.next() * times < 1 }
+  once (times: number): boolean {
+    return this.#chance.next() * times < 1
+  }
 }

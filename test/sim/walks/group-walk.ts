@@ -40,7 +40,11 @@ class WatchedCluster extends ValuesCluster {
   heard (to: Node<Values>, message: RaftMessage): void {
     if (message.kind === 'reset-log') {
       const newest = configurationsIn(message.state).at(-1)!.offset
-      if (newest >= this.#committedEnd) this.problems.push(`${message.from} tells ${to.member} of members that stand at offset ${newest}, and no more than ${this.#committedEnd} is committed`)
+      if (newest >= this.#committedEnd) {
+        this.problems.push(
+          `${message.from} tells ${to.member} of members that stand at offset ${newest}, and no more than ${this.#committedEnd} is committed`
+        )
+      }
     }
     if (message.kind !== 'entries-appended' || message.rejected || !to.isUp || message.term !== to.replica.term) return
     const words = this.#amnesia.get(to.replica) ?? new Map<MemberId, boolean>()
@@ -57,7 +61,11 @@ class WatchedCluster extends ValuesCluster {
   #isOver ({ replica, term, round, end }: Read): boolean {
     if (replica.role !== 'leader' || replica.term !== term) return true
     if (replica.confirmedRound < round) return false
-    if (replica.highWatermark < end) this.problems.push(`${replica.self} confirms a read up to ${replica.highWatermark}, and ${end} was committed before`)
+    if (replica.highWatermark < end) {
+      this.problems.push(
+        `${replica.self} confirms a read up to ${replica.highWatermark}, and ${end} was committed before`
+      )
+    }
     return true
   }
 
@@ -69,9 +77,13 @@ class WatchedCluster extends ValuesCluster {
     const newest = entries.at(-1)!
     const before = entries.at(-2)?.configuration
     if (replica.role !== 'leader' || before === undefined || newest.offset !== replica.log.logEndOffset - 1) return
-    const added = newest.configuration.voters.filter(voter => !before.voters.includes(voter) && !before.outgoing.includes(voter))
+    const added = newest.configuration.voters.filter(voter =>
+      !before.voters.includes(voter) && !before.outgoing.includes(voter)
+    )
     for (const voter of added) {
-      if (this.#amnesia.get(replica)?.get(voter) !== false) this.problems.push(`${replica.self} makes ${voter} a voter, which has not said that it forgot nothing`)
+      if (this.#amnesia.get(replica)?.get(voter) !== false) {
+        this.problems.push(`${replica.self} makes ${voter} a voter, which has not said that it forgot nothing`)
+      }
     }
   }
 }
@@ -85,7 +97,11 @@ class GroupWalk {
 
   constructor (seed: number) {
     this.#draws = new Draws(seed)
-    const cluster = this.cluster = new WatchedCluster({ seed, poolBytes: 32 << 10, config: { segmentBytesMax: 600, indexIntervalBytes: 100 } })
+    const cluster = this.cluster = new WatchedCluster({
+      seed,
+      poolBytes: 32 << 10,
+      config: { segmentBytesMax: 600, indexIntervalBytes: 100 }
+    })
     for (const member of everybody.slice(3)) cluster.add(member).start()
     for (const node of cluster.nodes.values()) {
       const { tell } = node
@@ -103,7 +119,9 @@ class GroupWalk {
       await this.#step()
       if (this.#draws.once(2)) cluster.propose(1 + this.#draws.below(4), this.#draws.pick([20, 200]))
       const { leader } = cluster
-      for (const node of cluster.live) if (node.replica.role === 'leader' && (node !== leader || this.#draws.once(3))) cluster.read(node)
+      for (const node of cluster.live) {
+        if (node.replica.role === 'leader' && (node !== leader || this.#draws.once(3))) cluster.read(node)
+      }
       await cluster.run(this.#draws.pick([1, 5, 30, 200, 1200]))
     }
     return cluster.problems[0]
@@ -125,7 +143,9 @@ class GroupWalk {
       this.#did('crash', node)
       node.crash(draws.once(2))
       // One log at a time: what is committed is on the disks of others.
-      if (draws.once(2) && live.length === everybody.length && !live.some(({ replica }) => replica.amnesia)) await this.#loseLog(node)
+      if (draws.once(2) && live.length === everybody.length && !live.some(({ replica }) => replica.amnesia)) {
+        await this.#loseLog(node)
+      }
     } else if (kind < 7) {
       const { apart } = cluster.links
       if (apart.size > 0) apart.clear()
@@ -140,7 +160,9 @@ class GroupWalk {
     } else this.#change()
   }
 
-  #did (deed: string, { member }: Node<Values>): void { this.deeds.push(`${deed} ${member}`) }
+  #did (deed: string, { member }: Node<Values>): void {
+    this.deeds.push(`${deed} ${member}`)
+  }
 
   async #loseLog (node: Node<Values>): Promise<void> {
     this.#did('lose the log of', node)
@@ -149,7 +171,9 @@ class GroupWalk {
 
   #change (): void {
     const draws = this.#draws
-    const shuffled = everybody.map(member => ({ member, at: draws.below(1000) })).sort((a, b) => a.at - b.at).map(({ member }) => member)
+    const shuffled = everybody.map(member => ({ member, at: draws.below(1000) })).sort((a, b) => a.at - b.at).map((
+      { member }
+    ) => member)
     this.#target = shuffled.slice(0, draws.pick([1, 3, 3, 5]))
     this.#generation++
     this.deeds.push(`members ${this.#target.join()}`)

@@ -9,7 +9,10 @@ import { Draws } from './draws.ts'
 const steps = 40
 
 /** A batch of the transaction with this number. */
-interface Write { readonly correlation: number, readonly number: number }
+interface Write {
+  readonly correlation: number
+  readonly number: number
+}
 
 /** @returns what is wrong, and the steps before it; undefined: nothing */
 export async function walkJoins (seed: number): Promise<string | undefined> {

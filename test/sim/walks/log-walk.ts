@@ -67,7 +67,9 @@ class LogWalk {
 
   // ---- what the log should say
 
-  get #end (): number { return this.#entries.at(-1)?.end ?? this.#host.log.firstOffset }
+  get #end (): number {
+    return this.#entries.at(-1)?.end ?? this.#host.log.firstOffset
+  }
 
   /** Everything at and after `end` is gone. */
   #cutTo (end: number): void {
@@ -77,21 +79,29 @@ class LogWalk {
 
   #problem (): string | undefined {
     const { log } = this.#host
-    if (log.refusal !== undefined) return `the disk is well, and the log takes nothing: ${log.refusal}, ${String(log.failure)}`
+    if (log.refusal !== undefined) {
+      return `the disk is well, and the log takes nothing: ${log.refusal}, ${String(log.failure)}`
+    }
     if (log.logEndOffset !== this.#end) return `the log ends at ${log.logEndOffset}, not at ${this.#end}`
     const last = this.#entries.at(-1)
     if (last !== undefined && log.lastTerm !== last.term) return `the newest term is ${log.lastTerm}, not ${last.term}`
     for (const { base, end, term } of this.#entries) {
       // Raft asks for the term just before the first batch too.
       for (const at of [base, end - 1]) {
-        if (at >= log.firstOffset - 1 && log.termAt(at as Offset) !== term) return `offset ${at} has term ${log.termAt(at as Offset)}, not ${term}`
+        if (at >= log.firstOffset - 1 && log.termAt(at as Offset) !== term) {
+          return `offset ${at} has term ${log.termAt(at as Offset)}, not ${term}`
+        }
       }
       const known = log.epochEndOffset(term as Term)
       const termEnd = this.#entries.findLast(entry => entry.term === term)!.end
-      if (termEnd > log.firstOffset && (known?.term !== term || known.endOffset !== termEnd)) return `term ${term} ends at ${known?.endOffset}, not at ${termEnd}`
+      if (termEnd > log.firstOffset && (known?.term !== term || known.endOffset !== termEnd)) {
+        return `term ${term} ends at ${known?.endOffset}, not at ${termEnd}`
+      }
     }
     const batches = this.#batches()
-    const wanted = this.#entries.filter(({ base }) => base >= log.firstOffset).map(({ base, term, fill }) => `${base}:${term}${fill}`).join(' ')
+    const wanted = this.#entries.filter(({ base }) => base >= log.firstOffset).map(({ base, term, fill }) =>
+      `${base}:${term}${fill}`
+    ).join(' ')
     return batches === wanted ? undefined : `the files hold ${batches}, not ${wanted}`
   }
 
@@ -102,7 +112,9 @@ class LogWalk {
       if (writtenSize === 0) continue
       const bytes = this.#disk.peek(segmentPath(directory, base, 'log'))
       for (let at = 0; at < writtenSize; at += batchBytesOf(bytes, at)) {
-        if (validateStoredBatch(bytes, at, writtenSize) !== 0) return `${found.join(' ')} and no sound batch at ${at} of segment ${base}`
+        if (validateStoredBatch(bytes, at, writtenSize) !== 0) {
+          return `${found.join(' ')} and no sound batch at ${at} of segment ${base}`
+        }
         found.push(`${baseOffsetOf(bytes, at)}:${leaderEpochOf(bytes, at)}${fillOf(bytes, at)}`)
       }
     }
@@ -128,7 +140,9 @@ class LogWalk {
     else await this.#restart()
   }
 
-  #did (deed: string): void { this.deeds.push(deed) }
+  #did (deed: string): void {
+    this.deeds.push(deed)
+  }
 
   /** A new leader may bring entries of older terms than those that were cut. */
   async #append (): Promise<void> {
@@ -169,7 +183,9 @@ class LogWalk {
 
   async #truncate (): Promise<void> {
     const { log } = this.#host
-    const places = [log.firstOffset, ...this.#entries.map(({ end }) => end)].filter(at => at >= log.highWatermark && at >= log.firstOffset && at < this.#end)
+    const places = [log.firstOffset, ...this.#entries.map(({ end }) => end)].filter(at =>
+      at >= log.highWatermark && at >= log.firstOffset && at < this.#end
+    )
     if (places.length === 0) return
     const end = this.#draws.pick(places)
     this.#did(`cut ${end}`)
@@ -231,32 +247,49 @@ class LogWalk {
     const kept = how === 'crash' ? this.#synced : log.durableEndOffset
     this.#did(how)
     this.#disk.fault = undefined
-    if (how === 'close') await log.close(this.#draws.once(3) || log.pendingBytes > 0 ? undefined : this.#statesBelow(Infinity))
-    else this.#disk = this.#disk[how]()
+    if (how === 'close') {
+      await log.close(this.#draws.once(3) || log.pendingBytes > 0 ? undefined : this.#statesBelow(Infinity))
+    } else this.#disk = this.#disk[how]()
     if (how === 'crash') this.#boot++
     await this.#open()
     const end = this.#host.log.logEndOffset
     if (end < kept) throw new Error(`the log ends at ${end}, and ${kept} was durable`)
     this.#cutTo(end)
     this.#synced = end
-    const wanted = this.#entries.filter(({ base }) => base >= this.#host.log.firstOffset).map(({ base, fill }) => `${base}${fill}`).join(' ')
-    const derived = [...this.#derived].filter(([base]) => base >= this.#host.log.firstOffset).sort(([a], [b]) => a - b).map(([base, fill]) => `${base}${fill}`).join(' ')
+    const wanted = this.#entries.filter(({ base }) => base >= this.#host.log.firstOffset).map(({ base, fill }) =>
+      `${base}${fill}`
+    ).join(' ')
+    const derived = [...this.#derived].filter(([base]) => base >= this.#host.log.firstOffset).sort(([a], [b]) => a - b)
+      .map(([base, fill]) => `${base}${fill}`).join(' ')
     if (derived !== wanted) throw new Error(`the owner derives ${derived}, and the log holds ${wanted}`)
   }
 
   // ---- the owner
 
   #statesBelow (end: number): Uint8Array {
-    return Buffer.from(JSON.stringify(this.#entries.filter(entry => entry.end <= end).map(({ base, fill }) => [base, fill])))
+    return Buffer.from(
+      JSON.stringify(this.#entries.filter(entry => entry.end <= end).map(({ base, fill }) => [base, fill]))
+    )
   }
 
   async #open (): Promise<void> {
     this.#derived = new Map()
     const replay: LogReplay = {
-      snapshot: bytes => { this.#derived = new Map(JSON.parse(Buffer.from(bytes).toString()) as Array<[number, string]>) },
-      batch: bytes => { this.#derived.set(baseOffsetOf(bytes, 0), fillOf(bytes, 0)) }
+      snapshot: bytes => {
+        this.#derived = new Map(JSON.parse(Buffer.from(bytes).toString()) as Array<[number, string]>)
+      },
+      batch: bytes => {
+        this.#derived.set(baseOffsetOf(bytes, 0), fillOf(bytes, 0))
+      }
     }
-    this.#host = await LogHost.open({ directory, disk: this.#disk, config: this.#config, pool: new BlockPool(65536, 4096), bootId: `boot ${this.#boot}`, replay })
+    this.#host = await LogHost.open({
+      directory,
+      disk: this.#disk,
+      config: this.#config,
+      pool: new BlockPool(65536, 4096),
+      bootId: `boot ${this.#boot}`,
+      replay
+    })
   }
 }
 

@@ -37,7 +37,13 @@ export async function walkProducers (seed: number): Promise<string | undefined> 
       const count = 1 + draws.below(3)
       const base = log.at(-1)?.end ?? 0
       const baseSequence = nextOf(producerId)
-      const batch = buildBatch({ records: Array.from({ length: count }, () => ({ value: 'x' })), timestamp: 1, producerId, producerEpoch: 0, baseSequence })
+      const batch = buildBatch({
+        records: Array.from({ length: count }, () => ({ value: 'x' })),
+        timestamp: 1,
+        producerId,
+        producerEpoch: 0,
+        baseSequence
+      })
       stamp(batch, 0, base, 1)
       state.apply(batch)
       log.push({ producerId, baseSequence, base, end: base + count })
@@ -57,12 +63,18 @@ export async function walkProducers (seed: number): Promise<string | undefined> 
     const wrong = (what: string): string => `${what}\n    after ${deeds.slice(-12).join('; ')}`
     for (const producerId of producers) {
       const { kind } = state.producers.check(producerId, 0, nextOf(producerId), 0)
-      if (kind !== 'next') return wrong(`sequence ${nextOf(producerId)} of producer ${producerId} is due, and counts as ${kind}`)
+      if (kind !== 'next') {
+        return wrong(`sequence ${nextOf(producerId)} of producer ${producerId} is due, and counts as ${kind}`)
+      }
     }
     for (const { producerId, baseSequence, base, end } of cutOff) {
-      const isThere = log.some(entry => entry.producerId === producerId && entry.baseSequence === baseSequence && entry.end - entry.base === end - base)
+      const isThere = log.some(entry =>
+        entry.producerId === producerId && entry.baseSequence === baseSequence && entry.end - entry.base === end - base
+      )
       const { kind } = state.producers.check(producerId, 0, baseSequence, end - base - 1)
-      if (kind === 'duplicate' && !isThere) return wrong(`sequence ${baseSequence} of producer ${producerId} was cut off, and counts as a duplicate`)
+      if (kind === 'duplicate' && !isThere) {
+        return wrong(`sequence ${baseSequence} of producer ${producerId} was cut off, and counts as a duplicate`)
+      }
     }
   }
   return undefined

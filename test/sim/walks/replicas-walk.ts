@@ -5,7 +5,11 @@
  */
 import { Forwards } from '../../../src/actors/controller/forwards.ts'
 import { LocalReplicas } from '../../../src/actors/controller/local-replicas.ts'
-import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped } from '../../../src/actors/controller/placement-messages.ts'
+import type {
+  PartitionsPlaced,
+  PartitionsRemoved,
+  PartitionsStopped
+} from '../../../src/actors/controller/placement-messages.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import type { Message } from '../../../src/base/effect.ts'
@@ -82,7 +86,14 @@ class ReplicasWalk {
     const replicas = draws.once(2) ? members(1, 2, 3) : members(2, 3, 4)
     const topic = topicId(draws.pick(topics))
     const partition = draws.below(partitions) as PartitionIndex
-    const record: MetadataRecord = { kind: 'partition-reassigned', id: topic, partition, replicas, adding: [], removing: [] }
+    const record: MetadataRecord = {
+      kind: 'partition-reassigned',
+      id: topic,
+      partition,
+      replicas,
+      adding: [],
+      removing: []
+    }
     this.#committed.push(record)
     this.#truth.apply(record)
     this.deeds.push(`${Number(topic)}-${partition} to ${replicas.join()}`)
@@ -114,7 +125,14 @@ class ReplicasWalk {
     this.#replicas = new LocalReplicas({
       placer: {
         place: (topicId, specs) => ({
-          run: () => { this.#done.push({ kind: 'partitions-placed', topicId, partitions: specs.map(({ partition }) => partition), actors: specs.map(() => partitionActor) }) }
+          run: () => {
+            this.#done.push({
+              kind: 'partitions-placed',
+              topicId,
+              partitions: specs.map(({ partition }) => partition),
+              actors: specs.map(() => partitionActor)
+            })
+          }
         }),
         stop: (topicId, partitions) => ({
           run: () => {
@@ -129,7 +147,13 @@ class ReplicasWalk {
       state: this.#state,
       // As the controller does when another one is active.
       readMetadata: done => {
-        const forward = this.#forwards.add({ kind: 'read-metadata', timeoutMs: 0 }, (reply, out) => done('errorCode' in reply && reply.errorCode === ErrorCode.NONE, out), active, this.#out, 0)
+        const forward = this.#forwards.add(
+          { kind: 'read-metadata', timeoutMs: 0 },
+          (reply, out) => done('errorCode' in reply && reply.errorCode === ErrorCode.NONE, out),
+          active,
+          this.#out,
+          0
+        )
         if (forward !== undefined) this.#asked.push(forward.number)
       }
     })
@@ -162,7 +186,11 @@ class ReplicasWalk {
     const number = this.#asked.shift()
     if (number === undefined) return
     const reply = { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null } as Message
-    this.#forwards.answered({ kind: 'forward-answered', life: this.#life, number, reply, endOffset: this.#committed.length as Offset }, this.#replayed as Offset, this.#out)
+    this.#forwards.answered(
+      { kind: 'forward-answered', life: this.#life, number, reply, endOffset: this.#committed.length as Offset },
+      this.#replayed as Offset,
+      this.#out
+    )
   }
 
   #settle (): void {
@@ -176,7 +204,9 @@ class ReplicasWalk {
       const since = this.#wantedSince.get(key)
       this.deeds.push(`remove ${Number(topicId)}-${partition}`)
       if (since !== undefined && since <= judgedAt) {
-        this.problem ??= `the files of ${Number(topicId)}-${partition} are removed with ${this.#replayed} records replayed, and are wanted here since the ${since}.`
+        this.problem ??= `the files of ${
+          Number(topicId)
+        }-${partition} are removed with ${this.#replayed} records replayed, and are wanted here since the ${since}.`
       }
     }
     this.#done.push({ kind: 'partitions-removed', topicId, partitions, removed: true })

@@ -77,7 +77,9 @@ class Model {
     this.#draws = draws
   }
 
-  get end (): number { return this.log.at(-1)?.end ?? 0 }
+  get end (): number {
+    return this.log.at(-1)?.end ?? 0
+  }
 
   lastOf (producerId: number, isMarker: boolean): Written | undefined {
     return this.log.findLast(one => one.producerId === producerId && (one.number > 0) === isMarker)
@@ -101,9 +103,20 @@ class Model {
 
   write (): void {
     const producerId = this.#draws.pick(producers)
-    const [epoch, baseSequence, count] = [this.epochOf(producerId), this.sequenceOf(producerId), 1 + this.#draws.below(3)]
+    const [epoch, baseSequence, count] = [
+      this.epochOf(producerId),
+      this.sequenceOf(producerId),
+      1 + this.#draws.below(3)
+    ]
     const records = Array.from({ length: count }, () => ({ value: 'x' }))
-    const bytes = buildBatch({ records, timestamp: 1, attributes: 0x10, producerId, producerEpoch: epoch, baseSequence })
+    const bytes = buildBatch({
+      records,
+      timestamp: 1,
+      attributes: 0x10,
+      producerId,
+      producerEpoch: epoch,
+      baseSequence
+    })
     this.deeds.push(`${producerId} writes at ${this.end}`)
     this.#append({ producerId, epoch, bytes, baseSequence, number: 0, isCommit: false }, count)
   }
@@ -190,25 +203,46 @@ class Model {
     const max = 1 + this.#draws.below(4)
     if (end > from && state.transactions !== undefined) {
       const known = state.transactions.abortedIn(from, end, max)
-      if ((known.ranges === null) !== (file !== undefined && file.ranges.length > 0)) return `a read of ${from} to ${end} looks for its ranges in the wrong place`
-      const answer = known.ranges === null ? AbortedRanges.from(file!.ranges.flatMap(({ producerId, first, marker }) => [producerId, first, marker])).touching(from, end, max) : { ...known, ranges: known.ranges }
+      if ((known.ranges === null) !== (file !== undefined && file.ranges.length > 0)) {
+        return `a read of ${from} to ${end} looks for its ranges in the wrong place`
+      }
+      const answer = known.ranges === null
+        ? AbortedRanges.from(file!.ranges.flatMap(({ producerId, first, marker }) => [producerId, first, marker]))
+          .touching(from, end, max)
+        : { ...known, ranges: known.ranges }
       if (answer.end <= from || answer.end > end) return `a read of ${from} to ${end} ends at ${answer.end}`
-      if (answer.end < end && answer.ranges.length < max) return `a read of ${from} to ${end} ends early, with ${answer.ranges.length} ranges`
-      const aborted = expected.filter(({ first, marker, isCommit }) => !isCommit && marker < settled && first < answer.end && marker >= from)
+      if (answer.end < end && answer.ranges.length < max) {
+        return `a read of ${from} to ${end} ends early, with ${answer.ranges.length} ranges`
+      }
+      const aborted = expected.filter(({ first, marker, isCommit }) =>
+        !isCommit && marker < settled && first < answer.end && marker >= from
+      )
       const text = (ranges: readonly AbortedRange[]): string =>
         ranges.map(({ producerId, first, marker }) => `${producerId}: ${first} to ${marker}`).join(', ')
-      if (text(answer.ranges) !== text(aborted)) return `from ${from} to ${answer.end} was aborted: ${text(aborted)}; and counts as that: ${text(answer.ranges)}`
+      if (text(answer.ranges) !== text(aborted)) {
+        return `from ${from} to ${answer.end} was aborted: ${text(aborted)}; and counts as that: ${text(answer.ranges)}`
+      }
     }
     for (const producerId of producers) {
       const open = expected.findLast(one => one.producerId === producerId && one.marker === Infinity)?.first
-      if (state.transactions?.openFrom(producerId) !== open) return `producer ${producerId} has ${open} open, and it counts as ${state.transactions?.openFrom(producerId)}`
+      if (state.transactions?.openFrom(producerId) !== open) {
+        return `producer ${producerId} has ${open} open, and it counts as ${state.transactions?.openFrom(producerId)}`
+      }
       const number = this.lastOf(producerId, true)?.number
-      if (state.producers.endedOf(producerId)?.number !== number) return `${number} was the last transaction of ${producerId}, and it counts as ${state.producers.endedOf(producerId)?.number}`
+      if (state.producers.endedOf(producerId)?.number !== number) {
+        return `${number} was the last transaction of ${producerId}, and it counts as ${
+          state.producers.endedOf(producerId)?.number
+        }`
+      }
       const epoch = this.epochOf(producerId)
       const due = state.producers.check(producerId, epoch, this.sequenceOf(producerId), 0).kind
-      if (due !== 'next') return `sequence ${this.sequenceOf(producerId)} of producer ${producerId} is due, and counts as ${due}`
+      if (due !== 'next') {
+        return `sequence ${this.sequenceOf(producerId)} of producer ${producerId} is due, and counts as ${due}`
+      }
       const late = epoch === 0 ? 'old-epoch' : state.producers.check(producerId, epoch - 1, 0, 0).kind
-      if (late !== 'old-epoch') return `a batch of producer ${producerId} with epoch ${epoch - 1} is late, and counts as ${late}`
+      if (late !== 'old-epoch') {
+        return `a batch of producer ${producerId} with epoch ${epoch - 1} is late, and counts as ${late}`
+      }
     }
     return undefined
   }

@@ -80,7 +80,9 @@ class VotesWalk {
     for (const group of groups) {
       const saved = this.#saved.get(group)
       const found = store.get(group)
-      const isKnown = [saved, ...this.#asked.get(group) ?? []].some(state => state?.term === found?.term && state?.vote === found?.vote)
+      const isKnown = [saved, ...this.#asked.get(group) ?? []].some(state =>
+        state?.term === found?.term && state?.vote === found?.vote
+      )
       if (!isKnown) return `${group}: the store says ${JSON.stringify(found)}, and ${JSON.stringify(saved)} was saved`
       if (found !== undefined) this.#isThere(group, found)
     }

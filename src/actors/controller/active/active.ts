@@ -11,7 +11,13 @@ import { notKnown, refusal, type ActiveRequest, type Answer, type PlainReply } f
 import type { Candidate } from './assignment.ts'
 import type { BrokerBeat, HandOver, TakeOverAsked } from '../peer-messages.ts'
 import {
-  commonLevel, decideDrain, decideFeature, decideReassignments, decideRemoveBroker, listReassignments, type Verdict
+  commonLevel,
+  decideDrain,
+  decideFeature,
+  decideReassignments,
+  decideRemoveBroker,
+  listReassignments,
+  type Verdict
 } from './cluster-decisions.ts'
 import { describeQuorum } from './cluster-status.ts'
 import type { TopicContext } from './draft.ts'
@@ -32,7 +38,12 @@ import { arrive, hasArrived, type Place } from './reassignment.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
 import { Sessions } from './sessions.ts'
 import { UnreachableLeaders } from './unreachable-leaders.ts'
-import { decideAlterConfigs, decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from './topic-decisions.ts'
+import {
+  decideAlterConfigs,
+  decideCreatePartitions,
+  decideCreateTopics,
+  decideDeleteTopics
+} from './topic-decisions.ts'
 import { topicNotes } from './topic-notes.ts'
 
 /** Partitions that move at one time because a broker is drained or replaced. */
@@ -111,18 +122,32 @@ export class Active {
 
   handle (request: ActiveRequest, answer: Answer, out: Outbox, now: number): void {
     this.#now = now
-    if (request.kind === 'describe-quorum') return answer(describeQuorum({ ...this.#parts, sessions: this.sessions, state: this.state, now }), out)
-    if (!this.#parts.host.canRead) return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no requests at this moment'), out)
+    if (request.kind === 'describe-quorum') {
+      return answer(describeQuorum({ ...this.#parts, sessions: this.sessions, state: this.state, now }), out)
+    }
+    if (!this.#parts.host.canRead) {
+      return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no requests at this moment'), out)
+    }
     if (request.kind === 'read-metadata') return this.#read(request, answer, out)
     if (request.kind === 'list-reassignments') {
       const partitions = listReassignments(request, this.state)
-      return this.#conclude([], request, { kind: 'reassignments-listed', errorCode: ErrorCode.NONE, errorMessage: null, partitions }, answer, out)
+      return this.#conclude(
+        [],
+        request,
+        { kind: 'reassignments-listed', errorCode: ErrorCode.NONE, errorMessage: null, partitions },
+        answer,
+        out
+      )
     }
-    if (!this.#canDecide) return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no changes at this moment'), out)
+    if (!this.#canDecide) {
+      return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller takes no changes at this moment'), out)
+    }
     switch (request.kind) {
-      case 'allocate-producer-id': return this.#producerIds.allocate(answer, out)
+      case 'allocate-producer-id':
+        return this.#producerIds.allocate(answer, out)
       case 'elect-leaders':
-      case 'transfer-leaders': return this.#handOver(request, answer, out)
+      case 'transfer-leaders':
+        return this.#handOver(request, answer, out)
       default: {
         const [records, reply] = this.#decide(request)
         this.#conclude('validateOnly' in request && request.validateOnly ? [] : records, request, reply, answer, out)
@@ -130,7 +155,20 @@ export class Active {
     }
   }
 
-  #decide (request: Exclude<ActiveRequest, { kind: 'allocate-producer-id' | 'elect-leaders' | 'transfer-leaders' | 'describe-quorum' | 'list-reassignments' | 'read-metadata' }>): [readonly MetadataRecord[], PlainReply] {
+  #decide (
+    request: Exclude<
+      ActiveRequest,
+      {
+        kind:
+          'allocate-producer-id' |
+          'elect-leaders' |
+          'transfer-leaders' |
+          'describe-quorum' |
+          'list-reassignments' |
+          'read-metadata'
+      }
+    >
+  ): [readonly MetadataRecord[], PlainReply] {
     const { state } = this
     switch (request.kind) {
       case 'create-topics': {
@@ -174,17 +212,31 @@ export class Active {
       case 'finalize-feature': {
         const [records, verdict] = apart(decideFeature(request, state))
         const level = verdict.errorCode === ErrorCode.NONE && !request.validateOnly ? request.level : state.featureLevel
-        return [records.length === 0 ? records : [...records, ...groupsToCome(request.level, this.#topicContext)], { kind: 'feature-answered', ...verdict, level }]
+        return [records.length === 0 ? records : [...records, ...groupsToCome(request.level, this.#topicContext)], {
+          kind: 'feature-answered',
+          ...verdict,
+          level
+        }]
       }
-      case 'open-groups': return [decideOpenGroups(request, this.#topicContext), { kind: 'groups-opened', errorCode: ErrorCode.NONE, errorMessage: null }]
-      case 'join': return this.#register(decideJoin(request.body, { state, isHeard: this.#isHeard }))
-      case 'register-broker': return this.#register(decideRegistration(request, { state, isHeard: this.#isHeard }))
+      case 'open-groups':
+        return [decideOpenGroups(request, this.#topicContext), {
+          kind: 'groups-opened',
+          errorCode: ErrorCode.NONE,
+          errorMessage: null
+        }]
+      case 'join':
+        return this.#register(decideJoin(request.body, { state, isHeard: this.#isHeard }))
+      case 'register-broker':
+        return this.#register(decideRegistration(request, { state, isHeard: this.#isHeard }))
       // Forwarded by a newer program: an exception here would be the end of every controller that becomes the active one.
-      default: return [[], notKnown(request)]
+      default:
+        return [[], notKnown(request)]
     }
   }
 
-  #register ({ errorCode, errorMessage, nodeId, member, record }: RegistrationDecided): [readonly MetadataRecord[], PlainReply] {
+  #register (
+    { errorCode, errorMessage, nodeId, member, record }: RegistrationDecided
+  ): [readonly MetadataRecord[], PlainReply] {
     const { clusterId, founders, nodeId: self } = this.#options
     if (errorCode === ErrorCode.NONE) {
       // Another folder, or none since it was struck off: what the broker said in its earlier life is over.
@@ -193,21 +245,44 @@ export class Active {
     }
     const fenced = record?.fenced === true && nodeId !== self && !this.sessions.isReady(nodeId)
     return [record === undefined ? [] : [{ ...record, fenced }], {
-      kind: 'joined', errorCode, errorMessage, clusterId, nodeId, member, initialVoters: founders.map(founder => founder.member), peers: this.#parts.peers()
+      kind: 'joined',
+      errorCode,
+      errorMessage,
+      clusterId,
+      nodeId,
+      member,
+      initialVoters: founders.map(founder => founder.member),
+      peers: this.#parts.peers()
     }]
   }
 
   #read (request: Extract<ActiveRequest, { kind: 'read-metadata' }>, answer: Answer, out: Outbox): void {
     this.#parts.host.read((known, out) => {
-      answer(known ? { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null } : refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), out)
+      answer(
+        known
+          ? { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null }
+          : refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'),
+        out
+      )
     }, out)
   }
 
   /** Answers when the records are committed; without any, when all earlier ones are, as the answer may tell of those. */
-  #conclude (records: readonly MetadataRecord[], request: ActiveRequest, reply: PlainReply, answer: Answer, out: Outbox): void {
+  #conclude (
+    records: readonly MetadataRecord[],
+    request: ActiveRequest,
+    reply: PlainReply,
+    answer: Answer,
+    out: Outbox
+  ): void {
     const notes = topicNotes(records, this.state)
     this.#commit(records, (committed, out) => {
-      if (!committed) return answer(refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller was replaced before this was known to be durable'), out)
+      if (!committed) {
+        return answer(
+          refusal(request, ErrorCode.NOT_CONTROLLER, 'the controller was replaced before this was known to be durable'),
+          out
+        )
+      }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
       answer(reply, out)
@@ -248,9 +323,11 @@ export class Active {
   }
 
   /** Its session is not over. What cannot be taken back goes by this alone: a link is silent now and then. */
-  readonly #isHeard = ({ nodeId }: BrokerState): boolean => nodeId === this.#options.nodeId || !this.sessions.isExpired(nodeId, this.#now)
+  readonly #isHeard = ({ nodeId }: BrokerState): boolean =>
+    nodeId === this.#options.nodeId || !this.sessions.isExpired(nodeId, this.#now)
 
-  readonly #isAlive = ({ nodeId }: BrokerState): boolean => nodeId === this.#options.nodeId || this.sessions.isAlive(nodeId, this.#now)
+  readonly #isAlive = ({ nodeId }: BrokerState): boolean =>
+    nodeId === this.#options.nodeId || this.sessions.isAlive(nodeId, this.#now)
 
   /** Brokers that may be given partitions: those that are there, or those that are not and should be. */
   #candidates (live: boolean): Candidate[] {
@@ -263,7 +340,9 @@ export class Active {
     }
     const { nodeId, member, registration: { rack } } = this.#options
     // A broker alone whose registration could not be written yet.
-    if (live && !this.state.brokers.has(nodeId)) candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: 0 })
+    if (live && !this.state.brokers.has(nodeId)) {
+      candidates.push({ nodeId, member, rack, ...this.state.loadOf(member), bytes: 0 })
+    }
     return candidates
   }
 
@@ -279,16 +358,29 @@ export class Active {
     return { state: this.state, leaders: this.#parts.leaders, mayLead: this.#mayLead }
   }
 
-  #handOver (request: Extract<ActiveRequest, { kind: 'elect-leaders' | 'transfer-leaders' }>, answer: Answer, out: Outbox): void {
+  #handOver (
+    request: Extract<ActiveRequest, { kind: 'elect-leaders' | 'transfer-leaders' }>,
+    answer: Answer,
+    out: Outbox
+  ): void {
     const { results, moves } = planHandOver(request, this.#leaderContext)
-    this.#tellHandOvers(moves.map(({ topic, partition, from, to }) => ({ topicId: topic.id, partition, from, to })), out)
+    this.#tellHandOvers(
+      moves.map(({ topic, partition, from, to }) => ({ topicId: topic.id, partition, from, to })),
+      out
+    )
     const awaited = moves.map(({ index, topic, partition, to }) => ({ topicId: topic.id, partition, to, index }))
     this.#elections.add({ answer, results, awaited, deadline: this.#now + Math.max(0, request.timeoutMs) }, out)
   }
 
-  #tellHandOvers (handOvers: ReadonlyArray<{ topicId: TopicId, partition: PartitionIndex, from: MemberId, to: MemberId }>, out: Outbox): void {
+  #tellHandOvers (
+    handOvers: ReadonlyArray<{ topicId: TopicId, partition: PartitionIndex, from: MemberId, to: MemberId }>,
+    out: Outbox
+  ): void {
     for (const [from, partitions] of Map.groupBy(handOvers, ({ from }) => from)) {
-      this.#parts.tell(from, { kind: 'hand-over', partitions: partitions.map(({ topicId, partition, to }) => ({ topicId, partition, to })) }, out)
+      this.#parts.tell(from, {
+        kind: 'hand-over',
+        partitions: partitions.map(({ topicId, partition, to }) => ({ topicId, partition, to }))
+      }, out)
     }
   }
 
@@ -314,7 +406,9 @@ export class Active {
       // Something else may have been decided since: then it has not arrived where it is to be now.
       const assignment = this.state.topics.get(place.id)?.partitions[place.partition]
       const leadership = this.#parts.leaders.get(place.id, place.partition)
-      if (assignment !== undefined && leadership !== undefined && hasArrived(assignment, leadership)) records.push(arrive(place, assignment))
+      if (assignment !== undefined && leadership !== undefined && hasArrived(assignment, leadership)) {
+        records.push(arrive(place, assignment))
+      }
     }
     this.#commitQuietly(records, out)
     this.#move(out)
@@ -331,14 +425,27 @@ export class Active {
     for (const { topic, partition } of this.state.moving()) this.leaderChanged(topic.id, partition, out)
     this.#move(out)
     this.#tellHandOvers(this.#balance.look(this.#leaderContext, now), out)
-    for (const [to, partitions] of Map.groupBy(this.#unreachableLeaders.look(this.#leaderContext, this.#committed, now), ({ to }) => to)) {
-      this.#parts.tell(to, { kind: 'take-over', partitions: partitions.map(({ topicId, partition, term }) => ({ topicId, partition, term })) }, out)
+    for (const [to, partitions] of Map.groupBy(
+      this.#unreachableLeaders.look(this.#leaderContext, this.#committed, now),
+      ({ to }) => to
+    )) {
+      this.#parts.tell(to, {
+        kind: 'take-over',
+        partitions: partitions.map(({ topicId, partition, term }) => ({ topicId, partition, term }))
+      }, out)
     }
   }
 
   #fence (out: Outbox): void {
-    const gone = [...this.state.brokers.values()].filter(({ nodeId, fenced }) => !fenced && nodeId !== this.#options.nodeId && this.sessions.isExpired(nodeId, this.#now))
-    for (const { nodeId, name } of gone) this.#options.note({ broker: nodeId, name, silentMs: this.sessions.silentMs(nodeId, this.#now) }, 'broker is fenced: it was not heard of')
+    const gone = [...this.state.brokers.values()].filter(({ nodeId, fenced }) =>
+      !fenced && nodeId !== this.#options.nodeId && this.sessions.isExpired(nodeId, this.#now)
+    )
+    for (const { nodeId, name } of gone) {
+      this.#options.note(
+        { broker: nodeId, name, silentMs: this.sessions.silentMs(nodeId, this.#now) },
+        'broker is fenced: it was not heard of'
+      )
+    }
     this.#commitQuietly(gone.map(({ nodeId }) => ({ kind: 'broker-fenced', nodeId })), out)
   }
 
@@ -353,18 +460,30 @@ export class Active {
   finalizeAlone (out: Outbox): void {
     const { nodeId, registration: { features } } = this.#options
     const hasOthers = [...this.state.brokers.keys()].some(other => other !== nodeId)
-    if (!hasOthers && features.max > this.state.featureLevel && this.#canDecide) this.#commitQuietly([{ kind: 'feature-finalized', level: features.max }], out)
+    if (!hasOthers && features.max > this.state.featureLevel && this.#canDecide) {
+      this.#commitQuietly([{ kind: 'feature-finalized', level: features.max }], out)
+    }
   }
 
   #giveUpGroups (out: Outbox): void {
     const records = this.#lostGroups.look(this.#topicContext, this.#committed, this.#now)
-    if (records.length > 0) this.#options.note({}, 'the broker that had the consumer groups in memory is gone, and they with it: groups begin anew')
+    if (records.length > 0) {
+      this.#options.note(
+        {},
+        'the broker that had the consumer groups in memory is gone, and they with it: groups begin anew'
+      )
+    }
     this.#commitQuietly(records, out)
   }
 
   #changeVoters (out: Outbox): void {
     const { replica, controllerVoters } = this.#options
-    const target = metadataGroup({ state: this.state, configuration: replica.configuration, count: controllerVoters, isAlive: this.#isAlive })
+    const target = metadataGroup({
+      state: this.state,
+      configuration: replica.configuration,
+      count: controllerVoters,
+      isAlive: this.#isAlive
+    })
     const wanted = JSON.stringify(target)
     if (target === undefined || wanted === this.#wanted) return
     this.#wanted = wanted
@@ -374,7 +493,10 @@ export class Active {
   #move (out: Outbox): void {
     if (!this.#canDecide) return
     for (const movesOf of [neededMoves, missingReplicas]) {
-      this.#commitQuietly(movesOf({ state: this.state, candidates: this.#candidates(true) }, movesMax - this.state.movingCount), out)
+      this.#commitQuietly(
+        movesOf({ state: this.state, candidates: this.#candidates(true) }, movesMax - this.state.movingCount),
+        out
+      )
     }
   }
 }

@@ -39,7 +39,10 @@ export interface Wanted {
 }
 
 /** Returns the replicas of each new partition, the preferred leader first. */
-export function assignPartitions (candidates: readonly Candidate[], { partitions, replicas, existing }: Wanted): Members[] {
+export function assignPartitions (
+  candidates: readonly Candidate[],
+  { partitions, replicas, existing }: Wanted
+): Members[] {
   const inOrder = candidates.toSorted((a, b) => a.nodeId - b.nodeId)
   const tallies = new Map(inOrder.map(candidate => [candidate.member, tallyOf(candidate)]))
   for (const members of existing) {
@@ -60,13 +63,24 @@ export function assignPartitions (candidates: readonly Candidate[], { partitions
 }
 
 /** Returns who is to stand in for a replica that leaves; undefined when no candidate is left. `stay` may hold members that are no candidates. */
-export function chooseReplacement (candidates: readonly Candidate[], stay: Members, racksOfStay: ReadonlyArray<string | null>): MemberId | undefined {
+export function chooseReplacement (
+  candidates: readonly Candidate[],
+  stay: Members,
+  racksOfStay: ReadonlyArray<string | null>
+): MemberId | undefined {
   const free = candidates.filter(({ member }) => !stay.includes(member)).map(tallyOf)
   return free.length === 0 ? undefined : chooseSet(free, 1, racksOfStay)[0]!.candidate.member
 }
 
 function tallyOf (candidate: Candidate): Tally {
-  return { candidate, own: 0, ownLeaders: 0, replicas: candidate.replicas, leaders: candidate.leaders, together: new Map() }
+  return {
+    candidate,
+    own: 0,
+    ownLeaders: 0,
+    replicas: candidate.replicas,
+    leaders: candidate.leaders,
+    together: new Map()
+  }
 }
 
 /** Picks one after the other: from the rack with the fewest replicas of this partition, there who has the least. */
@@ -80,7 +94,10 @@ function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArr
     let best: Tally | undefined
     for (const tally of tallies) {
       if (chosen.includes(tally)) continue
-      if (best === undefined || rackUse(tally) - rackUse(best) < 0 || (rackUse(tally) === rackUse(best) && hasLess(tally, best, chosen))) best = tally
+      if (
+        best === undefined || rackUse(tally) - rackUse(best) < 0 ||
+        (rackUse(tally) === rackUse(best) && hasLess(tally, best, chosen))
+      ) best = tally
     }
     best!.own++
     best!.replicas++
@@ -98,7 +115,8 @@ function chooseSet (tallies: readonly Tally[], count: number, racks: ReadonlyArr
 /** Of equals, one that shares less with those that were chosen: when a broker is lost, its work goes to many. */
 function hasLess (a: Tally, b: Tally, chosen: readonly Tally[]): boolean {
   const shared = (tally: Tally): number => chosen.reduce((sum, other) => sum + (tally.together.get(other) ?? 0), 0)
-  const difference = a.own - b.own || shared(a) - shared(b) || a.replicas - b.replicas || a.candidate.bytes - b.candidate.bytes || a.candidate.nodeId - b.candidate.nodeId
+  const difference = a.own - b.own || shared(a) - shared(b) || a.replicas - b.replicas ||
+    a.candidate.bytes - b.candidate.bytes || a.candidate.nodeId - b.candidate.nodeId
   return difference < 0
 }
 
@@ -110,12 +128,17 @@ function chooseLeaders (sets: Tally[][], tallies: readonly Tally[]): Tally[] {
     leader.leaders++
     return leader
   })
-  for (let steps = sets.length; steps > 0 && (passOn(sets, leaders, tallies) || exchange(sets, leaders, tallies)); steps--);
+  for (
+    let steps = sets.length;
+    steps > 0 && (passOn(sets, leaders, tallies) || exchange(sets, leaders, tallies));
+    steps--
+  );
   return leaders
 }
 
 function leadsLess (a: Tally, b: Tally): boolean {
-  const difference = a.ownLeaders - b.ownLeaders || a.leaders - b.leaders || a.own - b.own || a.candidate.nodeId - b.candidate.nodeId
+  const difference = a.ownLeaders - b.ownLeaders || a.leaders - b.leaders || a.own - b.own ||
+    a.candidate.nodeId - b.candidate.nodeId
   return difference < 0
 }
 
@@ -137,7 +160,9 @@ function passOn (sets: ReadonlyArray<readonly Tally[]>, leaders: Tally[], tallie
         if (taker.ownLeaders + 2 > most.ownLeaders) continue
         most.ownLeaders--
         taker.ownLeaders++
-        for (let at = taker, step = given.get(at); step !== undefined; at = step.from, step = given.get(at)) leaders[step.partition] = at
+        for (let at = taker, step = given.get(at); step !== undefined; at = step.from, step = given.get(at)) {
+          leaders[step.partition] = at
+        }
         return true
       }
     }
@@ -153,8 +178,12 @@ function exchange (sets: Tally[][], leaders: Tally[], tallies: readonly Tally[])
   const most = tallies.reduce((best, tally) => tally.ownLeaders > best.ownLeaders ? tally : best)
   const least = tallies.reduce((best, tally) => tally.ownLeaders < best.ownLeaders ? tally : best)
   if (most.ownLeaders - least.ownLeaders < 2) return false
-  const given = sets.findIndex((set, partition) => leaders[partition] === most && !set.includes(least) && fits(set, most, least))
-  const taken = sets.findIndex((set, partition) => leaders[partition] !== least && set.includes(least) && !set.includes(most) && fits(set, least, most))
+  const given = sets.findIndex((set, partition) =>
+    leaders[partition] === most && !set.includes(least) && fits(set, most, least)
+  )
+  const taken = sets.findIndex((set, partition) =>
+    leaders[partition] !== least && set.includes(least) && !set.includes(most) && fits(set, least, most)
+  )
   if (given < 0 || taken < 0) return false
   sets[given] = sets[given]!.map(tally => tally === most ? least : tally)
   sets[taken] = sets[taken]!.map(tally => tally === least ? most : tally)
@@ -167,5 +196,6 @@ function exchange (sets: Tally[][], leaders: Tally[], tallies: readonly Tally[])
 /** Whether the replicas of a partition are in as many racks with `comes` in the place of `goes`. */
 function fits (set: readonly Tally[], goes: Tally, comes: Tally): boolean {
   const { rack } = comes.candidate
-  return rack === null || rack === goes.candidate.rack || !set.some(tally => tally !== goes && tally.candidate.rack === rack)
+  return rack === null || rack === goes.candidate.rack ||
+    !set.some(tally => tally !== goes && tally.candidate.rack === rack)
 }

@@ -4,7 +4,14 @@ import type { NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
 import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
 import { questionsOf } from './leader-choice.ts'
-import type { AlterReassignments, DrainBroker, FinalizeFeature, ListReassignments, PartitionResult, Reassignment } from '../messages.ts'
+import type {
+  AlterReassignments,
+  DrainBroker,
+  FinalizeFeature,
+  ListReassignments,
+  PartitionResult,
+  Reassignment
+} from '../messages.ts'
 import type { MetadataRecord, PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
 import { brokersNeeded, replicasLeft } from './mover.ts'
@@ -22,18 +29,29 @@ const allowed = (...records: MetadataRecord[]): Verdict => ({ records, errorCode
 const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
 
 /** @param others  how many other brokers can be given partitions */
-export function decideDrain ({ nodeId, drain }: Pick<DrainBroker, 'nodeId' | 'drain'>, state: MetadataState, others: number): Verdict {
+export function decideDrain (
+  { nodeId, drain }: Pick<DrainBroker, 'nodeId' | 'drain'>,
+  state: MetadataState,
+  others: number
+): Verdict {
   const broker = state.brokers.get(nodeId)
   if (broker === undefined) return denied(ErrorCode.BROKER_NOT_AVAILABLE, `there is no broker ${nodeId}`)
   if (broker.draining === drain) return allowed()
   const needed = drain ? brokersNeeded(nodeId, state) : 0
   if (needed > others) {
-    return denied(ErrorCode.INVALID_REPLICATION_FACTOR, `partitions of broker ${nodeId} have ${needed} replicas, and there are ${others} other brokers to hold them`)
+    return denied(
+      ErrorCode.INVALID_REPLICATION_FACTOR,
+      `partitions of broker ${nodeId} have ${needed} replicas, and there are ${others} other brokers to hold them`
+    )
   }
   return allowed({ kind: 'broker-draining', nodeId, draining: drain })
 }
 
-export function decideRemoveBroker (nodeId: NodeId, state: MetadataState, isHeard: (broker: BrokerState) => boolean): Verdict {
+export function decideRemoveBroker (
+  nodeId: NodeId,
+  state: MetadataState,
+  isHeard: (broker: BrokerState) => boolean
+): Verdict {
   const broker = state.brokers.get(nodeId)
   if (broker === undefined) return denied(ErrorCode.BROKER_ID_NOT_REGISTERED, `there is no broker ${nodeId}`)
   if (isHeard(broker)) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} is running: stop it first`)
@@ -44,11 +62,23 @@ export function decideRemoveBroker (nodeId: NodeId, state: MetadataState, isHear
 
 export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state: MetadataState): Verdict {
   if (level === state.featureLevel) return allowed()
-  if (level < state.featureLevel) return denied(ErrorCode.INVALID_UPDATE_VERSION, `the cluster is at level ${state.featureLevel}, which is never lowered`)
+  if (level < state.featureLevel) {
+    return denied(
+      ErrorCode.INVALID_UPDATE_VERSION,
+      `the cluster is at level ${state.featureLevel}, which is never lowered`
+    )
+  }
   const weakest = [...state.brokers.values()].find(({ features }) => features.max < level)
-  if (weakest !== undefined) return denied(ErrorCode.FEATURE_UPDATE_FAILED, `broker ${weakest.name} works up to level ${weakest.features.max}`)
+  if (weakest !== undefined) {
+    return denied(ErrorCode.FEATURE_UPDATE_FAILED, `broker ${weakest.name} works up to level ${weakest.features.max}`)
+  }
   const unknown = unknownFounder(state)
-  if (unknown !== undefined) return denied(ErrorCode.FEATURE_UPDATE_FAILED, `broker ${unknown} has not come yet: nobody knows up to which level it works`)
+  if (unknown !== undefined) {
+    return denied(
+      ErrorCode.FEATURE_UPDATE_FAILED,
+      `broker ${unknown} has not come yet: nobody knows up to which level it works`
+    )
+  }
   return allowed({ kind: 'feature-finalized', level })
 }
 
@@ -66,14 +96,19 @@ export function commonLevel (state: MetadataState): number {
   return level === Infinity ? state.featureLevel : Math.max(level, state.featureLevel)
 }
 
-export function decideReassignments (request: Pick<AlterReassignments, 'partitions' | 'allowReplicationFactorChange'>, state: MetadataState): { records: PartitionReassigned[], results: PartitionResult[] } {
+export function decideReassignments (
+  request: Pick<AlterReassignments, 'partitions' | 'allowReplicationFactorChange'>,
+  state: MetadataState
+): { records: PartitionReassigned[], results: PartitionResult[] } {
   const records: PartitionReassigned[] = []
   const seen = new Set<string>()
   const results: PartitionResult[] = []
   let position = 0
   for (const { topic: name, partition, found } of questionsOf(request.partitions, state)) {
     const { replicas } = request.partitions[position++]!
-    const answer = (errorCode: number, errorMessage: string | null): void => { results.push({ topic: name, partition, errorCode, errorMessage }) }
+    const answer = (errorCode: number, errorMessage: string | null): void => {
+      results.push({ topic: name, partition, errorCode, errorMessage })
+    }
     const key = `${name}/${partition}`
     if (seen.has(key)) {
       answer(ErrorCode.INVALID_REQUEST, 'the partition is named twice in one request')
@@ -105,16 +140,25 @@ export function decideReassignments (request: Pick<AlterReassignments, 'partitio
     }
     const before = assignment.origin?.length ?? targetOf(assignment).length
     if (!request.allowReplicationFactorChange && members.length !== before) {
-      answer(ErrorCode.INVALID_REPLICATION_FACTOR, `the partition has ${before} replicas, and is given ${members.length}`)
+      answer(
+        ErrorCode.INVALID_REPLICATION_FACTOR,
+        `the partition has ${before} replicas, and is given ${members.length}`
+      )
       continue
     }
     if (isInternal(found.topic) && members.length < before) {
-      answer(ErrorCode.INVALID_REPLICATION_FACTOR, `${name} is an internal topic: it keeps at least the ${before} replicas that it has`)
+      answer(
+        ErrorCode.INVALID_REPLICATION_FACTOR,
+        `${name} is an internal topic: it keeps at least the ${before} replicas that it has`
+      )
       continue
     }
     const insync = Number(found.topic.config['min.insync.replicas'] ?? 1)
     if (members.length < insync) {
-      answer(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `min.insync.replicas of topic ${name} is ${insync}: with ${members.length} replicas it could not be written to`)
+      answer(
+        ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+        `min.insync.replicas of topic ${name} is ${insync}: with ${members.length} replicas it could not be written to`
+      )
       continue
     }
     const record = moveTo({ id, partition }, assignment, members)
@@ -124,7 +168,10 @@ export function decideReassignments (request: Pick<AlterReassignments, 'partitio
   return { records, results }
 }
 
-export function listReassignments ({ partitions }: Pick<ListReassignments, 'partitions'>, state: MetadataState): Reassignment[] {
+export function listReassignments (
+  { partitions }: Pick<ListReassignments, 'partitions'>,
+  state: MetadataState
+): Reassignment[] {
   const listed: Reassignment[] = []
   const list = (topic: string, partition: PartitionIndex, assignment: Parameters<typeof nodesOf>[0]): void => {
     const nodes = nodesOf(assignment, state)
@@ -134,7 +181,9 @@ export function listReassignments ({ partitions }: Pick<ListReassignments, 'part
   if (partitions === null) {
     for (const { topic, partition, assignment } of state.moving()) list(topic.name, partition, assignment)
   } else {
-    for (const { topic, partition, found } of questionsOf(partitions, state)) if (found !== undefined) list(topic, partition, found.assignment)
+    for (const { topic, partition, found } of questionsOf(partitions, state)) {
+      if (found !== undefined) list(topic, partition, found.assignment)
+    }
   }
   return listed
 }

@@ -47,10 +47,14 @@ export function describeQuorum (sources: StatusSources): Described {
   }
 }
 
-function partitionsStatus ({ state, leaders, sessions, now, options }: StatusSources): Pick<Described, 'brokers' | 'partitions' | 'leaderless' | 'underReplicated' | 'reassigning'> {
+function partitionsStatus (
+  { state, leaders, sessions, now, options }: StatusSources
+): Pick<Described, 'brokers' | 'partitions' | 'leaderless' | 'underReplicated' | 'reassigning'> {
   const leads = new Map<MemberId, number>()
   const behind = new Map<MemberId, number>()
-  const add = (counts: Map<MemberId, number>, member: MemberId): void => { counts.set(member, (counts.get(member) ?? 0) + 1) }
+  const add = (counts: Map<MemberId, number>, member: MemberId): void => {
+    counts.set(member, (counts.get(member) ?? 0) + 1)
+  }
   let leaderless = 0
   let underReplicated = 0
   for (const topic of state.topics.values()) {
@@ -73,5 +77,11 @@ function partitionsStatus ({ state, leaders, sessions, now, options }: StatusSou
     behind: behind.get(broker.member) ?? 0,
     silentMs: broker.nodeId === options.nodeId ? 0 : sessions.silentMs(broker.nodeId, now)
   }))
-  return { brokers: brokers.toSorted((a, b) => a.nodeId - b.nodeId), partitions: state.partitionCount, leaderless, underReplicated, reassigning: state.movingCount }
+  return {
+    brokers: brokers.toSorted((a, b) => a.nodeId - b.nodeId),
+    partitions: state.partitionCount,
+    leaderless,
+    underReplicated,
+    reassigning: state.movingCount
+  }
 }

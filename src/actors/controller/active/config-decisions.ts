@@ -8,8 +8,8 @@ import type { ConfigChange, ConfigRequest } from '../messages.ts'
 type Config = Readonly<Record<string, string>>
 
 export type DecidedConfig =
-  | { readonly problem: string }
-  | { readonly problem?: undefined, readonly config: Config, readonly changed: boolean }
+  { readonly problem: string } |
+  { readonly problem?: undefined, readonly config: Config, readonly changed: boolean }
 
 /** What a topic's settings must fit. */
 export interface ConfigContext {
@@ -19,11 +19,18 @@ export interface ConfigContext {
 
 /** Returns the settings of a new topic as they are kept, or why no topic may have them. */
 export function newConfig (given: Config): DecidedConfig {
-  return changedConfig({}, { replace: true, changes: Object.entries(given).map(([name, value]) => ({ name, operation: 'set', value })) })
+  return changedConfig(
+    {},
+    { replace: true, changes: Object.entries(given).map(([name, value]) => ({ name, operation: 'set', value })) }
+  )
 }
 
 /** Applies the changes in order, all or none. */
-export function alteredConfig (before: Config, request: Pick<ConfigRequest, 'replace' | 'changes'>, context: ConfigContext): DecidedConfig {
+export function alteredConfig (
+  before: Config,
+  request: Pick<ConfigRequest, 'replace' | 'changes'>,
+  context: ConfigContext
+): DecidedConfig {
   const decided = changedConfig(before, request)
   const problem = decided.problem ?? configProblem(decided.config, context)
   return problem === undefined ? decided : { problem }
@@ -31,7 +38,9 @@ export function alteredConfig (before: Config, request: Pick<ConfigRequest, 'rep
 
 /** Returns why this topic cannot have these settings, or undefined if it can. */
 export function configProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
-  return insyncProblem(config, replicas) ?? (config['ringmq.delay'] === 'true' ? delayProblem(config, featureLevel) : undefined) ?? dedupProblem(config, featureLevel)
+  return insyncProblem(config, replicas) ??
+    (config['ringmq.delay'] === 'true' ? delayProblem(config, featureLevel) : undefined) ??
+    dedupProblem(config, featureLevel)
 }
 
 function dedupProblem ({ 'ringmq.dedup': by = 'off' }: Config, featureLevel: number): string | undefined {
@@ -41,17 +50,24 @@ function dedupProblem ({ 'ringmq.dedup': by = 'off' }: Config, featureLevel: num
 
 function delayProblem (config: Config, featureLevel: number): string | undefined {
   const isCompacted = listElements(config['cleanup.policy'] ?? '').includes('compact')
-  return isCompacted ? 'ringmq.delay and cleanup.policy=compact exclude each other: compaction would remove messages before they are delivered' : pendingProblem(featureLevel)
+  return isCompacted
+    ? 'ringmq.delay and cleanup.policy=compact exclude each other: compaction would remove messages before they are delivered'
+    : pendingProblem(featureLevel)
 }
 
 function insyncProblem (config: Config, replicas: number): string | undefined {
   const insync = Number(config['min.insync.replicas'] ?? 1)
   if (insync <= replicas) return undefined
-  return `min.insync.replicas is ${insync}, and the topic has ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}: no write with acks=all could ever be answered`
+  return `min.insync.replicas is ${insync}, and the topic has ${replicas} ${
+    replicas === 1 ? 'replica' : 'replicas'
+  }: no write with acks=all could ever be answered`
 }
 
 /** Values that do not change are not checked again: an earlier version may have accepted more. */
-function changedConfig (before: Config, { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>): DecidedConfig {
+function changedConfig (
+  before: Config,
+  { replace, changes }: Pick<ConfigRequest, 'replace' | 'changes'>
+): DecidedConfig {
   const config = new Map(replace ? [] : Object.entries(before))
   const names = new Set<string>()
   for (const change of changes) {
@@ -63,11 +79,14 @@ function changedConfig (before: Config, { replace, changes }: Pick<ConfigRequest
       continue
     }
     const wanted = wantedValue(change, before[name])
-    const read = wanted.problem !== undefined || wanted.value === before[name] ? wanted : readTopicSetting(name, wanted.value)
+    const read = wanted.problem !== undefined || wanted.value === before[name]
+      ? wanted
+      : readTopicSetting(name, wanted.value)
     if (read.problem !== undefined) return read
     config.set(name, read.value)
   }
-  const changed = config.size !== Object.keys(before).length || [...config].some(([name, value]) => before[name] !== value)
+  const changed = config.size !== Object.keys(before).length ||
+    [...config].some(([name, value]) => before[name] !== value)
   return { config: Object.fromEntries(config), changed }
 }
 

@@ -53,7 +53,9 @@ export class Draft {
   roomProblem (partitions: number): Problem | undefined {
     const { state, partitionsMax } = this.#context
     const added = this.#partitions + partitions + partitionsToCome(state)
-    if (state.partitionCount + added > partitionsMax) return problem(ErrorCode.INVALID_PARTITIONS, `a cluster holds at most ${partitionsMax} partitions`)
+    if (state.partitionCount + added > partitionsMax) {
+      return problem(ErrorCode.INVALID_PARTITIONS, `a cluster holds at most ${partitionsMax} partitions`)
+    }
     return this.shortage(added)
   }
 
@@ -68,12 +70,18 @@ export class Draft {
     if (replicas < 1) return problem(ErrorCode.INVALID_REPLICATION_FACTOR, 'a partition has at least one replica')
     const count = live.length + spare.length
     if (replicas > count) {
-      return problem(ErrorCode.INVALID_REPLICATION_FACTOR, `${replicas} replicas need as many brokers; ${count === 1 ? 'there is 1' : `there are ${count}`}`)
+      return problem(
+        ErrorCode.INVALID_REPLICATION_FACTOR,
+        `${replicas} replicas need as many brokers; ${count === 1 ? 'there is 1' : `there are ${count}`}`
+      )
     }
     if (replicas <= live.length) return assignPartitions(live, { partitions, replicas, existing })
     // While a broker restarts topics can be made as ever, as long as a majority of their replicas is there.
     if (live.length * 2 <= replicas) {
-      return problem(ErrorCode.INVALID_REPLICATION_FACTOR, `${replicas} replicas need a majority of as many brokers; ${live.length} of ${count} are there`)
+      return problem(
+        ErrorCode.INVALID_REPLICATION_FACTOR,
+        `${replicas} replicas need a majority of as many brokers; ${live.length} of ${count} are there`
+      )
     }
     const there = assignPartitions(live, { partitions, replicas: live.length, existing })
     const absent = assignPartitions(spare, { partitions, replicas: replicas - live.length, existing })

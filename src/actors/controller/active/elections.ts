@@ -42,7 +42,9 @@ export class Elections {
   led (topicId: TopicId, partition: PartitionIndex, leader: MemberId, out: Outbox): void {
     for (const election of this.#open) {
       // A request may name it twice.
-      election.awaited = election.awaited.filter(awaited => awaited.topicId !== topicId || awaited.partition !== partition || awaited.to !== leader)
+      election.awaited = election.awaited.filter(awaited =>
+        awaited.topicId !== topicId || awaited.partition !== partition || awaited.to !== leader
+      )
     }
     this.#finishWhere(({ awaited }) => awaited.length === 0, out)
   }
@@ -67,7 +69,11 @@ export class Elections {
 /** What has not happened by now may still happen. */
 function finish ({ answer, results, awaited }: Election, out: Outbox): void {
   for (const { index } of awaited) {
-    results[index] = { ...results[index]!, errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'the partition has not changed hands yet' }
+    results[index] = {
+      ...results[index]!,
+      errorCode: ErrorCode.REQUEST_TIMED_OUT,
+      errorMessage: 'the partition has not changed hands yet'
+    }
   }
   answer({ kind: 'elections-held', errorCode: ErrorCode.NONE, errorMessage: null, results }, out)
 }

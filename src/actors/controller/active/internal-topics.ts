@@ -2,7 +2,15 @@
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import {
-  closedConfig, groupsTopic, internalConfig, internalReplicas, internalTopic, internalTopics, internalTopicsLevel, isClosed, isInternal
+  closedConfig,
+  groupsTopic,
+  internalConfig,
+  internalReplicas,
+  internalTopic,
+  internalTopics,
+  internalTopicsLevel,
+  isClosed,
+  isInternal
 } from '../../../base/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { refusedTopic } from '../answers.ts'
@@ -17,17 +25,36 @@ import { moveTo } from './reassignment.ts'
 import type { Decision } from './topic-decisions.ts'
 
 /** Asking again, or by several brokers at once, makes nothing more. A user's topic of that name, of a time before it meant anything, gets another one. */
-export function decideInternalTopic ({ name }: Pick<CreateInternalTopic, 'name'>, context: TopicContext): Decision<TopicResult> {
+export function decideInternalTopic (
+  { name }: Pick<CreateInternalTopic, 'name'>,
+  context: TopicContext
+): Decision<TopicResult> {
   const { state } = context
   const present = state.topicByName(name)
   if (present !== undefined && isInternal(present)) {
     const { id, partitions, config } = present
-    return { records: [], results: [{ name, id, errorCode: ErrorCode.NONE, errorMessage: null, partitions: partitions.length, replicas: targetOf(partitions[0]!).length, config }] }
+    return {
+      records: [],
+      results: [{
+        name,
+        id,
+        errorCode: ErrorCode.NONE,
+        errorMessage: null,
+        partitions: partitions.length,
+        replicas: targetOf(partitions[0]!).length,
+        config
+      }]
+    }
   }
   const created = createTopic(name, context)
-  if ('errorCode' in created) return { records: [], results: [refusedTopic({ name, config: {} }, created.errorCode, created.errorMessage)] }
+  if ('errorCode' in created) {
+    return { records: [], results: [refusedTopic({ name, config: {} }, created.errorCode, created.errorMessage)] }
+  }
   const { id, partitions, replicas, config } = created
-  return { records: [...nameFreed(name, state), created], results: [{ name, id, errorCode: ErrorCode.NONE, errorMessage: null, partitions, replicas, config }] }
+  return {
+    records: [...nameFreed(name, state), created],
+    results: [{ name, id, errorCode: ErrorCode.NONE, errorMessage: null, partitions, replicas, config }]
+  }
 }
 
 function nameFreed (name: string, state: MetadataState): MetadataRecord[] {
@@ -37,16 +64,26 @@ function nameFreed (name: string, state: MetadataState): MetadataRecord[] {
 
 function createTopic (name: string, context: TopicContext): TopicCreated | Problem {
   const topic = internalTopic(name)
-  if (topic === undefined) return problem(ErrorCode.INVALID_TOPIC_EXCEPTION, `the cluster makes no topic ${name} for itself`)
+  if (topic === undefined) {
+    return problem(ErrorCode.INVALID_TOPIC_EXCEPTION, `the cluster makes no topic ${name} for itself`)
+  }
   const { partitions, level } = topic
-  if (context.state.featureLevel < level) return problem(ErrorCode.UNSUPPORTED_VERSION, `${name} needs feature level ${level}`)
+  if (context.state.featureLevel < level) {
+    return problem(ErrorCode.UNSUPPORTED_VERSION, `${name} needs feature level ${level}`)
+  }
   const draft = new Draft(context)
   const shortage = draft.shortage(partitions)
   if (shortage !== undefined) return shortage
   const assignments = draft.assign(partitions, Math.min(internalReplicas, draft.brokers), [])
   if ('errorCode' in assignments) return assignments
   return {
-    kind: 'topic-created', name, id: uuidHex(context.chance) as TopicId, partitions, replicas: assignments[0]!.length, config: internalConfig(topic), assignments
+    kind: 'topic-created',
+    name,
+    id: uuidHex(context.chance) as TopicId,
+    partitions,
+    replicas: assignments[0]!.length,
+    config: internalConfig(topic),
+    assignments
   }
 }
 
@@ -83,7 +120,9 @@ export function groupsToCome (level: number, { state, chance }: TopicContext): M
 export function decideOpenGroups ({ isLost }: Pick<OpenGroups, 'isLost'>, context: TopicContext): MetadataRecord[] {
   const closed = closedGroups(context.state)
   if (closed === undefined) return []
-  return isLost ? madeAnew(closed.topic, context) : [{ kind: 'topic-config-changed', id: closed.topic.id, config: internalConfig(groupsTopic) }]
+  return isLost
+    ? madeAnew(closed.topic, context)
+    : [{ kind: 'topic-config-changed', id: closed.topic.id, config: internalConfig(groupsTopic) }]
 }
 
 /** Another topic, so that nothing which the old one's broker still does can meet it. */
@@ -119,7 +158,9 @@ export class LostGroups {
     const nodeId = state.nodeOf(closed.holder)!
     this.#since = committed.brokers.get(nodeId)?.fenced === true ? this.#since ?? now : undefined
     const isReplaced = state.brokers.get(nodeId)?.member !== closed.holder
-    return isReplaced || (this.#since !== undefined && now - this.#since >= this.#patienceMs) ? madeAnew(closed.topic, context) : []
+    return isReplaced || (this.#since !== undefined && now - this.#since >= this.#patienceMs)
+      ? madeAnew(closed.topic, context)
+      : []
   }
 }
 
@@ -137,7 +178,10 @@ export function missingReplicas ({ state, candidates }: MoverContext, count: num
     for (const [partition, assignment] of topic.partitions.entries()) {
       if (records.length >= count) return records
       if (targets[partition]!.length >= internalReplicas || assignment.origin !== null) continue
-      const target = targets[partition] = leastLeaderFirst(completed(targets[partition]!, state, room), targets.toSpliced(partition, 1))
+      const target = targets[partition] = leastLeaderFirst(
+        completed(targets[partition]!, state, room),
+        targets.toSpliced(partition, 1)
+      )
       const record = moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, target)
       if (record !== undefined) records.push(record)
     }
@@ -145,7 +189,11 @@ export function missingReplicas ({ state, candidates }: MoverContext, count: num
   return records
 }
 
-function completed (present: Members, state: MetadataState, room: Array<MoverContext['candidates'][number] & { replicas: number }>): Members {
+function completed (
+  present: Members,
+  state: MetadataState,
+  room: Array<MoverContext['candidates'][number] & { replicas: number }>
+): Members {
   let members = present
   while (members.length < internalReplicas) {
     const brokers = members.map(member => state.nodeOf(member))

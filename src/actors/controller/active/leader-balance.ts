@@ -42,7 +42,14 @@ export class LeaderBalance {
         const start = this.#since.get(key) ?? now
         const due = now - start >= this.#limits.patienceMs && handOvers.length < this.#limits.handOversMax
         since.set(key, due ? now : start)
-        if (due) handOvers.push({ topicId: topic.id, partition: index as PartitionIndex, from: leadership!.leader, to: choice.to })
+        if (due) {
+          handOvers.push({
+            topicId: topic.id,
+            partition: index as PartitionIndex,
+            from: leadership!.leader,
+            to: choice.to
+          })
+        }
       }
     }
     this.#since = since

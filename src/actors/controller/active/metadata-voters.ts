@@ -40,7 +40,11 @@ export function metadataGroup ({ state, configuration, count, isAlive }: VotersW
 }
 
 /** Brokers that could become voters. */
-function sparesOf (state: MetadataState, { voters }: Configuration, isAlive: (broker: BrokerState) => boolean): BrokerState[] {
+function sparesOf (
+  state: MetadataState,
+  { voters }: Configuration,
+  isAlive: (broker: BrokerState) => boolean
+): BrokerState[] {
   return [...state.brokers.values()]
     .filter(broker => !broker.fenced && !broker.draining && isAlive(broker) && !voters.includes(broker.member))
     .toSorted((a, b) => a.nodeId - b.nodeId)

@@ -74,7 +74,13 @@ function isDraining (member: MemberId, state: MetadataState): boolean {
  * The same replicas with others in the place of those that leave, in the same order; one that nobody can replace stays.
  * @param shrinks  one on a drained broker goes all the same, as long as there are others: how many there are was not a user's wish
  */
-function withoutLeaving (before: Members, leaving: ReadonlySet<MemberId>, state: MetadataState, room: Array<Candidate & { replicas: number }>, shrinks: boolean): Members {
+function withoutLeaving (
+  before: Members,
+  leaving: ReadonlySet<MemberId>,
+  state: MetadataState,
+  room: Array<Candidate & { replicas: number }>,
+  shrinks: boolean
+): Members {
   let after = before
   for (const member of before) {
     if (!leaving.has(member)) continue
@@ -90,14 +96,24 @@ function withoutLeaving (before: Members, leaving: ReadonlySet<MemberId>, state:
   return after
 }
 
-function substituteFor (member: MemberId, present: Members, leaving: ReadonlySet<MemberId>, state: MetadataState, room: readonly Candidate[]): MemberId | undefined {
+function substituteFor (
+  member: MemberId,
+  present: Members,
+  leaving: ReadonlySet<MemberId>,
+  state: MetadataState,
+  room: readonly Candidate[]
+): MemberId | undefined {
   const successor = state.memberOf(state.nodeOf(member)!)
   // The same broker with another folder: its partitions come back to it, and to nobody else while it may yet come.
   if (successor !== undefined && successor !== member && state.brokers.get(state.nodeOf(member)!)!.draining === false) {
-    return present.includes(successor) || !room.some(candidate => candidate.member === successor) ? undefined : successor
+    return present.includes(successor) || !room.some(candidate => candidate.member === successor)
+      ? undefined
+      : successor
   }
   const stay = present.filter(other => other !== member)
-  const racks = stay.filter(other => !leaving.has(other)).map(other => state.brokers.get(state.nodeOf(other)!)?.rack ?? null)
+  const racks = stay.filter(other => !leaving.has(other)).map(other =>
+    state.brokers.get(state.nodeOf(other)!)?.rack ?? null
+  )
   // A node holds a partition once, by whichever of its folders.
   const nodes = new Set(stay.map(other => state.nodeOf(other)))
   return chooseReplacement(room.filter(({ nodeId }) => !nodes.has(nodeId)), present, racks)

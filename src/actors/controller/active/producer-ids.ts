@@ -40,7 +40,9 @@ export class ProducerIds {
     // Partitions tell by its id whether a producer can have written to a deleted topic, so a deletion ends the block.
     if (this.#next < this.#state.producerIdEndAtDeletion) this.#next = this.#end
     const count = Math.min(this.#waiting.length, this.#end - this.#next)
-    for (const answer of this.#waiting.splice(0, count)) answer({ kind: 'producer-id-allocated', errorCode: ErrorCode.NONE, producerId: this.#next++ }, out)
+    for (const answer of this.#waiting.splice(0, count)) {
+      answer({ kind: 'producer-id-allocated', errorCode: ErrorCode.NONE, producerId: this.#next++ }, out)
+    }
     if (this.#waiting.length === 0) return
     const start = this.#state.producerIdEnd
     const end = start + blockSize

@@ -19,7 +19,11 @@ export interface Place {
 }
 
 /** The record that makes `target` what is meant; undefined when it is already. */
-export function moveTo ({ id, partition }: Place, assignment: Assignment, target: Members): PartitionReassigned | undefined {
+export function moveTo (
+  { id, partition }: Place,
+  assignment: Assignment,
+  target: Members
+): PartitionReassigned | undefined {
   const present = targetOf(assignment)
   if (sameOrder(present, target)) return undefined
   const { replicas, origin } = assignment
@@ -28,7 +32,15 @@ export function moveTo ({ id, partition }: Place, assignment: Assignment, target
   const adding = target.filter(member => !before.includes(member))
   // The same replicas in another order: nobody comes or goes, so there is nothing to wait for.
   const settled = origin === null && adding.length === 0 && removing.length === 0
-  return { kind: 'partition-reassigned', id, partition, replicas: [...target, ...removing], adding, removing, ...(settled ? {} : { origin: before }) }
+  return {
+    kind: 'partition-reassigned',
+    id,
+    partition,
+    replicas: [...target, ...removing],
+    adding,
+    removing,
+    ...(settled ? {} : { origin: before })
+  }
 }
 
 /** The record that takes a move back; undefined when there is none. */
@@ -56,7 +68,8 @@ export interface Arrival {
  * voters that the group had then and has left since, on the way to something that was taken back.
  */
 export function hasArrived (assignment: Assignment, { generation, voters, joint }: Arrival): boolean {
-  return assignment.origin !== null && generation === assignment.generation && !joint && sameMembers(voters, targetOf(assignment))
+  return assignment.origin !== null && generation === assignment.generation && !joint &&
+    sameMembers(voters, targetOf(assignment))
 }
 
 /** `members` with one in the place of another. */

@@ -31,7 +31,9 @@ export class Sessions {
 
   /** Begins the session of a broker that was not heard of yet. */
   begin (nodeId: NodeId, now: number): void {
-    if (!this.#sessions.has(nodeId)) this.#sessions.set(nodeId, { seenAt: now, down: false, leaving: false, ready: false, bytes: 0 })
+    if (!this.#sessions.has(nodeId)) {
+      this.#sessions.set(nodeId, { seenAt: now, down: false, leaving: false, ready: false, bytes: 0 })
+    }
   }
 
   beat (nodeId: NodeId, { leaving, ready, bytes }: Beat, now: number): void {

@@ -1,7 +1,13 @@
 /** Gives partitions to slots of message groups that have none: each to the partition with the fewest slots. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isInternal } from '../../../base/domain/internal-topics.ts'
-import { slotCount, slotCounts, slotPartition, slotPartitionsMax, slotsLevel } from '../../../base/domain/message-slots.ts'
+import {
+  slotCount,
+  slotCounts,
+  slotPartition,
+  slotPartitionsMax,
+  slotsLevel
+} from '../../../base/domain/message-slots.ts'
 import type { AssignSlots, SlotsAssigned } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -10,13 +16,28 @@ export interface SlotsDecided extends Pick<SlotsAssigned, 'errorCode' | 'errorMe
   readonly records: readonly MetadataRecord[]
 }
 
-const refused = (errorCode: number, errorMessage: string): SlotsDecided => ({ records: [], errorCode, errorMessage, partitions: [] })
+const refused = (errorCode: number, errorMessage: string): SlotsDecided => ({
+  records: [],
+  errorCode,
+  errorMessage,
+  partitions: []
+})
 
-export function decideSlots ({ topicId, slots }: Pick<AssignSlots, 'topicId' | 'slots'>, { featureLevel, topics }: MetadataState): SlotsDecided {
-  if (featureLevel < slotsLevel) return refused(ErrorCode.UNSUPPORTED_VERSION, `ordered messages need feature level ${slotsLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`)
+export function decideSlots (
+  { topicId, slots }: Pick<AssignSlots, 'topicId' | 'slots'>,
+  { featureLevel, topics }: MetadataState
+): SlotsDecided {
+  if (featureLevel < slotsLevel) {
+    return refused(
+      ErrorCode.UNSUPPORTED_VERSION,
+      `ordered messages need feature level ${slotsLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
+    )
+  }
   const topic = topics.get(topicId)
   if (topic === undefined || isInternal(topic)) return refused(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')
-  if (slots.some(slot => !Number.isInteger(slot) || slot < 0 || slot >= slotCount)) return refused(ErrorCode.INVALID_REQUEST, `slots are numbers from 0 to ${slotCount - 1}`)
+  if (slots.some(slot => !Number.isInteger(slot) || slot < 0 || slot >= slotCount)) {
+    return refused(ErrorCode.INVALID_REQUEST, `slots are numbers from 0 to ${slotCount - 1}`)
+  }
   const chosen = new Map<number, number>()
   const counts = slotCounts(topic.slots, Math.min(topic.partitions.length, slotPartitionsMax))
   for (const slot of slots) {
@@ -26,7 +47,9 @@ export function decideSlots ({ topicId, slots }: Pick<AssignSlots, 'topicId' | '
     chosen.set(slot, partition)
   }
   return {
-    records: chosen.size === 0 ? [] : [{ kind: 'slots-taken', id: topicId, slots: [...chosen.keys()], partitions: [...chosen.values()] }],
+    records: chosen.size === 0
+      ? []
+      : [{ kind: 'slots-taken', id: topicId, slots: [...chosen.keys()], partitions: [...chosen.values()] }],
     errorCode: ErrorCode.NONE,
     errorMessage: null,
     partitions: slots.map(slot => chosen.get(slot) ?? slotPartition(topic.slots, slot))
@@ -36,7 +59,7 @@ export function decideSlots ({ topicId, slots }: Pick<AssignSlots, 'topicId' | '
 /** Of several the first from a place on that depends on the slot: otherwise the first groups of all topics would meet on the first partition's broker. */
 function fewest (counts: readonly number[], slot: number): number {
   const least = Math.min(...counts)
-  for (let i = 0; ; i++) {
+  for (let i = 0;; i++) {
     const partition = (slot + i) % counts.length
     if (counts[partition] === least) return partition
   }

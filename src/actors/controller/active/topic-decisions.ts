@@ -8,7 +8,15 @@ import { refusedTopic, zeroId } from '../answers.ts'
 import { alteredConfig, configProblem, newConfig } from './config-decisions.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
 import type {
-  ConfigRequest, CreatePartitions, CreateTopics, DeleteTopics, NamedResult, PartitionsRequest, TopicRequest, TopicResult, TopicsDeleted
+  ConfigRequest,
+  CreatePartitions,
+  CreateTopics,
+  DeleteTopics,
+  NamedResult,
+  PartitionsRequest,
+  TopicRequest,
+  TopicResult,
+  TopicsDeleted
 } from '../messages.ts'
 import type { Members, MetadataRecord, TopicCreated } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'
@@ -18,21 +26,32 @@ export interface Decision<Result> {
   readonly results: readonly Result[]
 }
 
-const internalProblem = (name: string): Problem => problem(ErrorCode.INVALID_TOPIC_EXCEPTION, `${name} is an internal topic: only the cluster itself makes and changes it`)
+const internalProblem = (name: string): Problem =>
+  problem(
+    ErrorCode.INVALID_TOPIC_EXCEPTION,
+    `${name} is an internal topic: only the cluster itself makes and changes it`
+  )
 
-export function decideCreateTopics ({ topics }: Pick<CreateTopics, 'topics'>, context: TopicContext): Decision<TopicResult> {
+export function decideCreateTopics (
+  { topics }: Pick<CreateTopics, 'topics'>,
+  context: TopicContext
+): Decision<TopicResult> {
   const records: TopicCreated[] = []
   const names = new Set<string>()
   const draft = new Draft(context)
   const results = topics.map(topic => {
     const twice = names.has(topic.name)
     names.add(topic.name)
-    const decided = twice ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request') : createTopic(topic, context, draft)
+    const decided = twice
+      ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
+      : createTopic(topic, context, draft)
     if ('errorCode' in decided) return refusedTopic(topic, decided.errorCode, decided.errorMessage)
     records.push(decided)
     const { name, id, partitions, replicas, config } = decided
     // Two replicas are two copies, but neither is a majority: without one of them nothing more is acknowledged.
-    const warning = replicas === 2 ? 'two replicas survive the loss of a disk, and take no writes while one of them is gone: three do both' : null
+    const warning = replicas === 2
+      ? 'two replicas survive the loss of a disk, and take no writes while one of them is gone: three do both'
+      : null
     return { name, id, errorCode: ErrorCode.NONE, errorMessage: warning, partitions, replicas, config }
   })
   return { records, results }
@@ -45,7 +64,9 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   const partitions = manual.length > 0 ? manual.length : topic.partitions === -1 ? defaultPartitions : topic.partitions
   const nameProblem = topicNameProblem(name)
   if (nameProblem !== undefined) return problem(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
-  if (state.topicByName(name) !== undefined) return problem(ErrorCode.TOPIC_ALREADY_EXISTS, `topic ${name} exists already`)
+  if (state.topicByName(name) !== undefined) {
+    return problem(ErrorCode.TOPIC_ALREADY_EXISTS, `topic ${name} exists already`)
+  }
   if (internalTopic(name) !== undefined) return internalProblem(name)
   const decided = newConfig(topic.config)
   if (decided.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, decided.problem)
@@ -64,14 +85,19 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   return { kind: 'topic-created', name, id: uuidHex(chance) as TopicId, partitions, replicas, config, assignments }
 }
 
-export function decideCreatePartitions ({ topics }: Pick<CreatePartitions, 'topics'>, context: TopicContext): Decision<NamedResult> {
+export function decideCreatePartitions (
+  { topics }: Pick<CreatePartitions, 'topics'>,
+  context: TopicContext
+): Decision<NamedResult> {
   const records: MetadataRecord[] = []
   const names = new Set<string>()
   const draft = new Draft(context)
   const results = topics.map(topic => {
     const twice = names.has(topic.name)
     names.add(topic.name)
-    const decided = twice ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request') : createPartitions(topic, context, draft)
+    const decided = twice
+      ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
+      : createPartitions(topic, context, draft)
     if ('errorCode' in decided) return { name: topic.name, ...decided }
     records.push(decided)
     return { name: topic.name, errorCode: ErrorCode.NONE, errorMessage: null }
@@ -79,16 +105,25 @@ export function decideCreatePartitions ({ topics }: Pick<CreatePartitions, 'topi
   return { records, results }
 }
 
-function createPartitions ({ name, count, assignments: manual }: PartitionsRequest, { state }: TopicContext, draft: Draft): MetadataRecord | Problem {
+function createPartitions (
+  { name, count, assignments: manual }: PartitionsRequest,
+  { state }: TopicContext,
+  draft: Draft
+): MetadataRecord | Problem {
   const topic = state.topicByName(name)
   if (topic === undefined) return problem(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${name}`)
   if (isInternal(topic)) return internalProblem(name)
   const have = topic.partitions.length
   const added = count - have
   if (added === 0) return problem(ErrorCode.INVALID_PARTITIONS, `topic ${name} has ${have} partitions already`)
-  if (added < 0) return problem(ErrorCode.INVALID_PARTITIONS, `topic ${name} has ${have} partitions; it cannot have fewer`)
+  if (added < 0) {
+    return problem(ErrorCode.INVALID_PARTITIONS, `topic ${name} has ${have} partitions; it cannot have fewer`)
+  }
   if (manual !== null && manual.length !== added) {
-    return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `${added} partitions are added, and replicas given for ${manual.length}`)
+    return problem(
+      ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+      `${added} partitions are added, and replicas given for ${manual.length}`
+    )
   }
   const crowded = draft.roomProblem(added)
   if (crowded !== undefined) return crowded
@@ -97,22 +132,45 @@ function createPartitions ({ name, count, assignments: manual }: PartitionsReque
   const assignments = manual !== null ? manualAssignments(manual, state) : draft.assign(added, replicas, existing)
   if ('errorCode' in assignments) return assignments
   if (assignments[0]!.length !== replicas) {
-    return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `the partitions of topic ${name} have ${replicas} replicas; ${assignments[0]!.length} are given`)
+    return problem(
+      ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+      `the partitions of topic ${name} have ${replicas} replicas; ${assignments[0]!.length} are given`
+    )
   }
   draft.take(assignments)
   return { kind: 'partitions-added', id: topic.id, assignments }
 }
 
 /** As in Kafka, a topic that the request names twice (by name, id or both) is not deleted, and gets one error as its answer. */
-export function decideDeleteTopics ({ topics }: Pick<DeleteTopics, 'topics'>, state: MetadataState): Decision<TopicsDeleted['results'][number]> {
+export function decideDeleteTopics (
+  { topics }: Pick<DeleteTopics, 'topics'>,
+  state: MetadataState
+): Decision<TopicsDeleted['results'][number]> {
   const records: MetadataRecord[] = []
-  const found = topics.map(({ name, id }) => ({ name, id, topic: name === null ? state.topics.get(id ?? zeroId) : state.topicByName(name) }))
-  const byTopic = Map.groupBy(found, ({ name, id, topic }) => topic?.id ?? (name === null ? `unknown id ${id}` : `unknown name ${name}`))
+  const found = topics.map(({ name, id }) => ({
+    name,
+    id,
+    topic: name === null ? state.topics.get(id ?? zeroId) : state.topicByName(name)
+  }))
+  const byTopic = Map.groupBy(
+    found,
+    ({ name, id, topic }) => topic?.id ?? (name === null ? `unknown id ${id}` : `unknown name ${name}`)
+  )
   const results = Array.from(byTopic.values(), ([first, again]) => {
     const { name, id, topic } = first!
     const named = { name: topic?.name ?? name, id: topic?.id ?? id }
-    if (again !== undefined) return { name, id, ...problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request') }
-    if (topic === undefined) return { ...named, ...problem(name === null ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such topic') }
+    if (again !== undefined) {
+      return { name, id, ...problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request') }
+    }
+    if (topic === undefined) {
+      return {
+        ...named,
+        ...problem(
+          name === null ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+          'there is no such topic'
+        )
+      }
+    }
     if (isInternal(topic)) return { ...named, ...internalProblem(topic.name) }
     records.push({ kind: 'topic-deleted', id: topic.id })
     return { ...named, errorCode: ErrorCode.NONE, errorMessage: null }
@@ -124,8 +182,14 @@ export function decideAlterConfigs (topics: readonly ConfigRequest[], state: Met
   const records: MetadataRecord[] = []
   const names = new Set<string>()
   const results = topics.map(request => {
-    const refuse = (errorCode: number, errorMessage: string): NamedResult => ({ name: request.topic, errorCode, errorMessage })
-    if (names.size === names.add(request.topic).size) return refuse(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
+    const refuse = (errorCode: number, errorMessage: string): NamedResult => ({
+      name: request.topic,
+      errorCode,
+      errorMessage
+    })
+    if (names.size === names.add(request.topic).size) {
+      return refuse(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
+    }
     const nameProblem = topicNameProblem(request.topic)
     if (nameProblem !== undefined) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
     const topic = state.topicByName(request.topic)
@@ -147,7 +211,9 @@ function manualAssignments (assignments: ReadonlyArray<readonly NodeId[]>, state
   for (const nodes of assignments) {
     const decided = membersOfNodes(nodes, state)
     if ('errorCode' in decided) return decided
-    if (nodes.length !== replicas) return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'all partitions of a topic have the same number of replicas')
+    if (nodes.length !== replicas) {
+      return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'all partitions of a topic have the same number of replicas')
+    }
     members.push(decided)
   }
   return members
@@ -156,7 +222,9 @@ function manualAssignments (assignments: ReadonlyArray<readonly NodeId[]>, state
 /** The members by which some nodes take part now, in order. */
 export function membersOfNodes (nodes: readonly NodeId[], state: MetadataState): Members | Problem {
   if (nodes.length === 0) return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, 'a partition has at least one replica')
-  if (new Set(nodes).size !== nodes.length) return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `broker named twice in ${nodes.join(', ')}`)
+  if (new Set(nodes).size !== nodes.length) {
+    return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `broker named twice in ${nodes.join(', ')}`)
+  }
   const members = nodes.map(node => state.memberOf(node))
   const unknown = nodes[members.indexOf(undefined)]
   if (unknown !== undefined) return problem(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `there is no broker ${unknown}`)

@@ -14,13 +14,27 @@ export function topicNotes (records: readonly MetadataRecord[], state: MetadataS
     switch (record.kind) {
       case 'topic-created': {
         const { name: topic, partitions, replicas, config } = record
-        return [{ fields: { topic, partitions, replicas, ...Object.keys(config).length > 0 ? { config } : {} }, text: 'topic created' }]
+        return [{
+          fields: { topic, partitions, replicas, ...Object.keys(config).length > 0 ? { config } : {} },
+          text: 'topic created'
+        }]
       }
-      case 'partitions-added': return [{ fields: { topic: nameOf(record.id), added: record.assignments.length }, text: 'partitions added to a topic' }]
-      case 'topic-config-changed': return [{ fields: { topic: nameOf(record.id), config: record.config }, text: 'topic settings changed' }]
-      case 'topic-renamed': return [{ fields: { topic: nameOf(record.id), name: record.name }, text: 'topic renamed: the cluster needs its name for a topic of its own' }]
-      case 'topic-deleted': return [{ fields: { topic: nameOf(record.id) }, text: 'topic deleted' }]
-      default: return []
+      case 'partitions-added':
+        return [{
+          fields: { topic: nameOf(record.id), added: record.assignments.length },
+          text: 'partitions added to a topic'
+        }]
+      case 'topic-config-changed':
+        return [{ fields: { topic: nameOf(record.id), config: record.config }, text: 'topic settings changed' }]
+      case 'topic-renamed':
+        return [{
+          fields: { topic: nameOf(record.id), name: record.name },
+          text: 'topic renamed: the cluster needs its name for a topic of its own'
+        }]
+      case 'topic-deleted':
+        return [{ fields: { topic: nameOf(record.id) }, text: 'topic deleted' }]
+      default:
+        return []
     }
   })
 }

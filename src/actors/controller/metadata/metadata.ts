@@ -10,9 +10,9 @@ import { MetadataState, type Change, type TopicState } from './state.ts'
 
 /** Whoever acts on what changes, as it does. */
 export interface MetadataObserver {
-  applied (record: MetadataRecord, change: Change): void
+  applied(record: MetadataRecord, change: Change): void
   /** Another broker's snapshot stands for what the log here never had. @param before  the topics as they were */
-  replaced (before: ReadonlyMap<TopicId, TopicState>): void
+  replaced(before: ReadonlyMap<TopicId, TopicState>): void
 }
 
 export class Metadata implements StateMachine<MetadataRecord> {

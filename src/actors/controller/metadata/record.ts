@@ -113,6 +113,17 @@ export interface ProducerIdsReserved {
 }
 
 export type MetadataRecord =
-  | TopicCreated | TopicDeleted | TopicRenamed | PartitionsAdded | TopicConfigChanged | PartitionReassigned
-  | BrokerRegistered | BrokerFenced | BrokerUnfenced | BrokerDraining | BrokerStruckOff
-  | SlotsTaken | FeatureFinalized | ProducerIdsReserved
+  TopicCreated |
+  TopicDeleted |
+  TopicRenamed |
+  PartitionsAdded |
+  TopicConfigChanged |
+  PartitionReassigned |
+  BrokerRegistered |
+  BrokerFenced |
+  BrokerUnfenced |
+  BrokerDraining |
+  BrokerStruckOff |
+  SlotsTaken |
+  FeatureFinalized |
+  ProducerIdsReserved

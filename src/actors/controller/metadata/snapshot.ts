@@ -17,8 +17,23 @@ export interface MetadataTables {
 /** Partitions of a broker, by topic. */
 export type Held = ReadonlyArray<readonly [TopicId, readonly number[]]>
 
-type PackedAssignment = readonly [initial: Members, departed: Members, replicas: Members, adding: Members, removing: Members, origin: Members | null, generation: number]
-type PackedTopic = readonly [id: TopicId, name: string, config: TopicState['config'], configured: boolean, partitions: readonly PackedAssignment[], slots?: SlotTable]
+type PackedAssignment = readonly [
+  initial: Members,
+  departed: Members,
+  replicas: Members,
+  adding: Members,
+  removing: Members,
+  origin: Members | null,
+  generation: number
+]
+type PackedTopic = readonly [
+  id: TopicId,
+  name: string,
+  config: TopicState['config'],
+  configured: boolean,
+  partitions: readonly PackedAssignment[],
+  slots?: SlotTable
+]
 /** `held`: partitions whose files may be on the broker that keeps the snapshot. If they are not its own any more, nothing else tells so. */
 export type PackedState = readonly [topics: readonly PackedTopic[], rest: Omit<MetadataTables, 'topics'>, held: Held]
 
@@ -26,7 +41,9 @@ export function packState ({ topics, ...rest }: MetadataTables, held: Held): Pac
   return [topics.map(packTopic), rest, held]
 }
 
-export function unpackState ([topics, rest, held]: PackedState): { readonly tables: MetadataTables, readonly held: Held } {
+export function unpackState (
+  [topics, rest, held]: PackedState
+): { readonly tables: MetadataTables, readonly held: Held } {
   const tables = {
     ...rest,
     topics: topics.map(unpackTopic)

@@ -9,7 +9,14 @@ import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts
 import { firstFeatureLevel } from '../../../base/versions.ts'
 import type { BrokerRegistration } from '../messages.ts'
 import type { MetadataTables } from './snapshot.ts'
-import type { BrokerRegistered, Members, MetadataRecord, PartitionReassigned, SlotsTaken, TopicCreated } from './record.ts'
+import type {
+  BrokerRegistered,
+  Members,
+  MetadataRecord,
+  PartitionReassigned,
+  SlotsTaken,
+  TopicCreated
+} from './record.ts'
 
 /** Never modified, only replaced: two states share them. */
 export interface Assignment {
@@ -103,12 +110,27 @@ export class MetadataState {
   /** For a snapshot. Borrowed: what is in them changes with the state. */
   tables (): MetadataTables {
     const { topics, brokers, members, producerIdEnd, featureLevel } = this
-    return { topics: [...topics.values()], brokers: [...brokers.values()], members: [...members], names: [...this.#nodeByName], producerIdEnd, featureLevel }
+    return {
+      topics: [...topics.values()],
+      brokers: [...brokers.values()],
+      members: [...members],
+      names: [...this.#nodeByName],
+      producerIdEnd,
+      featureLevel
+    }
   }
 
   /** Takes the state of a snapshot in place of its own. */
   load ({ topics, brokers, members, names, producerIdEnd, featureLevel }: MetadataTables): void {
-    for (const map of [this.topics, this.brokers, this.members, this.#idByName, this.#nodeByName, this.#loads, this.#moving]) map.clear()
+    for (const map of [
+      this.topics,
+      this.brokers,
+      this.members,
+      this.#idByName,
+      this.#nodeByName,
+      this.#loads,
+      this.#moving
+    ]) map.clear()
     this.partitionCount = 0
     for (const topic of topics) {
       this.topics.set(topic.id, topic)
@@ -179,10 +201,14 @@ export class MetadataState {
   }
 
   /** Partitions whose replicas are changing. */
-  * moving (): Generator<{ readonly topic: TopicState, readonly partition: PartitionIndex, readonly assignment: Assignment }> {
+  *moving (): Generator<
+    { readonly topic: TopicState, readonly partition: PartitionIndex, readonly assignment: Assignment }
+  > {
     for (const [id, partitions] of this.#moving) {
       const topic = this.topics.get(id)!
-      for (const partition of partitions) yield { topic, partition: partition as PartitionIndex, assignment: topic.partitions[partition]! }
+      for (const partition of partitions) {
+        yield { topic, partition: partition as PartitionIndex, assignment: topic.partitions[partition]! }
+      }
     }
   }
 
@@ -205,17 +231,28 @@ export class MetadataState {
   /** @throws AssertionError on a record that nobody can have decided, or that only a newer program knows */
   apply (record: MetadataRecord): Change {
     switch (record.kind) {
-      case 'topic-created': return this.#create(record)
-      case 'topic-deleted': return this.#delete(record.id)
-      case 'topic-renamed': return this.#rename(record.id, record.name)
-      case 'partitions-added': return this.#addPartitions(record.id, record.assignments)
-      case 'topic-config-changed': return this.#configure(record.id, record.config)
-      case 'partition-reassigned': return this.#reassign(record)
-      case 'slots-taken': return this.#takeSlots(record)
-      case 'broker-registered': return this.#register(record)
-      case 'broker-fenced': return this.#changeBroker(record.nodeId, { fenced: true })
-      case 'broker-unfenced': return this.#changeBroker(record.nodeId, { fenced: false })
-      case 'broker-draining': return this.#changeBroker(record.nodeId, { draining: record.draining })
+      case 'topic-created':
+        return this.#create(record)
+      case 'topic-deleted':
+        return this.#delete(record.id)
+      case 'topic-renamed':
+        return this.#rename(record.id, record.name)
+      case 'partitions-added':
+        return this.#addPartitions(record.id, record.assignments)
+      case 'topic-config-changed':
+        return this.#configure(record.id, record.config)
+      case 'partition-reassigned':
+        return this.#reassign(record)
+      case 'slots-taken':
+        return this.#takeSlots(record)
+      case 'broker-registered':
+        return this.#register(record)
+      case 'broker-fenced':
+        return this.#changeBroker(record.nodeId, { fenced: true })
+      case 'broker-unfenced':
+        return this.#changeBroker(record.nodeId, { fenced: false })
+      case 'broker-draining':
+        return this.#changeBroker(record.nodeId, { draining: record.draining })
       case 'broker-struck-off':
         this.brokers.delete(record.nodeId)
         return { brokers: true }
@@ -236,7 +273,9 @@ export class MetadataState {
     const topic: TopicState = { id, name, config, configured: false, partitions: [] }
     this.topics.set(id, topic)
     this.#idByName.set(name, id)
-    for (let partition = 0; partition < partitions; partition++) this.#addPartition(topic, assignments?.[partition] ?? alone)
+    for (let partition = 0; partition < partitions; partition++) {
+      this.#addPartition(topic, assignments?.[partition] ?? alone)
+    }
     return { topic }
   }
 
@@ -271,7 +310,15 @@ export class MetadataState {
   }
 
   #addPartition (topic: TopicState, replicas: Members): void {
-    const assignment: Assignment = { initial: replicas, departed: none, replicas, adding: none, removing: none, origin: null, generation: 0 }
+    const assignment: Assignment = {
+      initial: replicas,
+      departed: none,
+      replicas,
+      adding: none,
+      removing: none,
+      origin: null,
+      generation: 0
+    }
     topic.partitions.push(assignment)
     this.#count(assignment, 1)
     this.partitionCount++
@@ -375,5 +422,9 @@ function copyInto<K, V> (to: Map<K, V>, from: ReadonlyMap<K, V>): void {
 }
 
 function assertKnown (record: never): never {
-  throw new Error(`the metadata log holds a record that this version of the program does not know: ${String((record as { kind?: unknown }).kind)}`)
+  throw new Error(
+    `the metadata log holds a record that this version of the program does not know: ${
+      String((record as { kind?: unknown }).kind)
+    }`
+  )
 }

@@ -12,9 +12,15 @@ import { repeated } from './distinct.ts'
 
 const deadlineMs = 30_000
 
-interface Outcome { readonly errorCode: number, readonly errorMessage: string | null }
+interface Outcome {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
 const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
-const refused = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Outcome => ({ errorCode, errorMessage })
+const refused = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Outcome => ({
+  errorCode,
+  errorMessage
+})
 
 interface Resource {
   readonly resourceType: number
@@ -26,33 +32,67 @@ interface Resource {
 }
 
 /** Replaces all settings of a topic: those that the request does not name go back to their defaults. */
-export function handleAlterConfigs (exchange: Exchange, { resources, validateOnly }: RequestOf<typeof alterConfigs>, context: RequestContext): boolean {
-  alter(exchange, context, validateOnly, resources.map(({ resourceType, resourceName, configs }) => ({
-    resourceType, resourceName, replace: true, changes: configs.map(({ name, value }) => ({ name, operation: 'set', value }))
-  })))
+export function handleAlterConfigs (
+  exchange: Exchange,
+  { resources, validateOnly }: RequestOf<typeof alterConfigs>,
+  context: RequestContext
+): boolean {
+  alter(
+    exchange,
+    context,
+    validateOnly,
+    resources.map(({ resourceType, resourceName, configs }) => ({
+      resourceType,
+      resourceName,
+      replace: true,
+      changes: configs.map(({ name, value }) => ({ name, operation: 'set', value }))
+    }))
+  )
   return true
 }
 
 const operations: ReadonlyArray<ConfigChange['operation']> = ['set', 'delete', 'append', 'subtract']
 
 /** Changes single settings of a topic. */
-export function handleIncrementalAlterConfigs (exchange: Exchange, { resources, validateOnly }: RequestOf<typeof incrementalAlterConfigs>, context: RequestContext): boolean {
-  alter(exchange, context, validateOnly, resources.map(({ resourceType, resourceName, configs }) => ({
-    resourceType,
-    resourceName,
-    replace: false,
-    changes: configs.map(({ name, configOperation, value }) => ({ name, operation: operations[configOperation] ?? 'set', value })),
-    oddOperation: configs.find(({ configOperation }) => operations[configOperation] === undefined)?.configOperation
-  })))
+export function handleIncrementalAlterConfigs (
+  exchange: Exchange,
+  { resources, validateOnly }: RequestOf<typeof incrementalAlterConfigs>,
+  context: RequestContext
+): boolean {
+  alter(
+    exchange,
+    context,
+    validateOnly,
+    resources.map(({ resourceType, resourceName, configs }) => ({
+      resourceType,
+      resourceName,
+      replace: false,
+      changes: configs.map(({ name, configOperation, value }) => ({
+        name,
+        operation: operations[configOperation] ?? 'set',
+        value
+      })),
+      oddOperation: configs.find(({ configOperation }) => operations[configOperation] === undefined)?.configOperation
+    }))
+  )
   return true
 }
 
-function alter (exchange: Exchange, context: RequestContext, validateOnly: boolean, resources: readonly Resource[]): void {
+function alter (
+  exchange: Exchange,
+  context: RequestContext,
+  validateOnly: boolean,
+  resources: readonly Resource[]
+): void {
   type Response = ResponseOf<typeof alterConfigs>
   const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType}/${resourceName}`
   const twice = repeated(resources.map(keyOf))
-  const outcomes = resources.map(resource => twice.has(keyOf(resource)) ? refused('the resource is named twice') : decidedHere(resource, context))
-  const topics = resources.filter((_, i) => outcomes[i] === undefined).map(({ resourceName, replace, changes }): ConfigRequest => ({ topic: resourceName, replace, changes }))
+  const outcomes = resources.map(resource =>
+    twice.has(keyOf(resource)) ? refused('the resource is named twice') : decidedHere(resource, context)
+  )
+  const topics = resources.filter((_, i) => outcomes[i] === undefined).map((
+    { resourceName, replace, changes }
+  ): ConfigRequest => ({ topic: resourceName, replace, changes }))
   const respond = (ofTopic: (topic: string) => Outcome): Response => ({
     resources: resources.map(({ resourceType, resourceName }, i) => {
       const { errorCode, errorMessage } = outcomes[i] ?? ofTopic(resourceName)
@@ -63,16 +103,26 @@ function alter (exchange: Exchange, context: RequestContext, validateOnly: boole
     exchange.answer(respond(() => done))
     return
   }
-  askController(exchange, context, { kind: 'alter-configs', topics, validateOnly }, deadlineMs,
+  askController(
+    exchange,
+    context,
+    { kind: 'alter-configs', topics, validateOnly },
+    deadlineMs,
     (errorCode, errorMessage) => respond(() => ({ errorCode, errorMessage })),
     ({ results }: ConfigsAltered) => {
       const byName = new Map(topics.map(({ topic }, i) => [topic, results[i]]))
-      return respond(topic => byName.get(topic) ?? refused('the controller said nothing of it', ErrorCode.UNKNOWN_SERVER_ERROR))
-    })
+      return respond(topic =>
+        byName.get(topic) ?? refused('the controller said nothing of it', ErrorCode.UNKNOWN_SERVER_ERROR)
+      )
+    }
+  )
 }
 
 /** Returns the answer for a resource that needs no controller, or undefined if the controller has to decide. */
-function decidedHere ({ resourceType, resourceName, changes, oddOperation }: Resource, { options }: RequestContext): Outcome | undefined {
+function decidedHere (
+  { resourceType, resourceName, changes, oddOperation }: Resource,
+  { options }: RequestContext
+): Outcome | undefined {
   const [again] = repeated(changes.map(({ name }) => name))
   if (again !== undefined) return refused(`${again} is named twice`)
   if (oddOperation !== undefined) return refused(`there is no operation ${oddOperation}`)
@@ -81,12 +131,19 @@ function decidedHere ({ resourceType, resourceName, changes, oddOperation }: Res
   // Only topics have settings that can change. Deleting others succeeds, because Kafka's tools do that to clean up (kafka-reassign-partitions --verify).
   const [first] = changes.filter(({ operation }) => operation !== 'delete')
   switch (resourceType) {
-    case configResource.topic: return resourceName === '' ? refused('the name of the topic is missing') : undefined
+    case configResource.topic:
+      return resourceName === '' ? refused('the name of the topic is missing') : undefined
     case configResource.broker:
       if (!isThisBroker(resourceName, options.broker.nodeId)) return refused(`this is broker ${options.broker.nodeId}`)
-      return first === undefined ? done : refused(`${first.name} cannot change while the broker runs: its settings are in its configuration`)
+      return first === undefined
+        ? done
+        : refused(`${first.name} cannot change while the broker runs: its settings are in its configuration`)
     case configResource.clientMetrics:
-    case configResource.group: return first === undefined ? done : refused(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
-    default: return refused(`resources of type ${resourceType} have no settings here`)
+    case configResource.group:
+      return first === undefined
+        ? done
+        : refused(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
+    default:
+      return refused(`resources of type ${resourceType} have no settings here`)
   }
 }

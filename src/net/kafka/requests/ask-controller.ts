@@ -22,11 +22,21 @@ export const controllerDeadlineMs = (timeoutMs: number): number => clientTimeout
  * @param succeeded  makes the response from the answer
  */
 export function askController<R extends Reply, Response> (
-  exchange: Exchange, context: RequestContext, question: Question, deadlineMs: number,
-  failed: (errorCode: number, errorMessage: string) => Response, succeeded: (reply: R) => Response
+  exchange: Exchange,
+  context: RequestContext,
+  question: Question,
+  deadlineMs: number,
+  failed: (errorCode: number, errorMessage: string) => Response,
+  succeeded: (reply: R) => Response
 ): void {
-  askForClient(exchange, context, context.controller, question, deadlineMs, reply =>
-    reply.kind === 'undeliverable' ? failed(...refusal(reply as Undeliverable)) : succeeded(reply as R))
+  askForClient(
+    exchange,
+    context,
+    context.controller,
+    question,
+    deadlineMs,
+    reply => reply.kind === 'undeliverable' ? failed(...refusal(reply as Undeliverable)) : succeeded(reply as R)
+  )
 }
 
 function refusal ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {

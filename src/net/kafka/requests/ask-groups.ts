@@ -14,23 +14,45 @@ export const groupDeadlineMs = 30_000
 
 /** Errors that a client of the group APIs understands as "look for the coordinator again". */
 function coordinatorError (errorCode: number): number {
-  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.NOT_COORDINATOR : ErrorCode.COORDINATOR_NOT_AVAILABLE
+  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
+    ? ErrorCode.NOT_COORDINATOR
+    : ErrorCode.COORDINATOR_NOT_AVAILABLE
 }
 
 /** The controller answers when this thread knows all topics that there are at this moment, or when it cannot find that out: then what is known here must do. */
-const metadataRead = ({ controller }: RequestContext): Addressed => ({ target: controller, question: { kind: 'read-metadata', timeoutMs: 0 } })
+const metadataRead = ({ controller }: RequestContext): Addressed => ({
+  target: controller,
+  question: { kind: 'read-metadata', timeoutMs: 0 }
+})
 
 /** As {@link askOne}, of whoever runs a group here. @param readsMetadata  the answer depends on what topics there are, see {@link metadataRead} */
 export function askGroup<R extends Reply, Response> (
-  exchange: Exchange, context: RequestContext, question: Question & { readonly groupId: string }, deadlineMs: number,
-  failed: (errorCode: number) => Response, succeeded: (reply: R) => Response, readsMetadata = false
+  exchange: Exchange,
+  context: RequestContext,
+  question: Question & { readonly groupId: string },
+  deadlineMs: number,
+  failed: (errorCode: number) => Response,
+  succeeded: (reply: R) => Response,
+  readsMetadata = false
 ): void {
   const target = context.coordinators.actorOf(question.groupId)
   if (target === noActor) return exchange.answer(failed(ErrorCode.NOT_COORDINATOR))
-  if (!readsMetadata) return askOne(exchange, context, target, question, deadlineMs, errorCode => failed(coordinatorError(errorCode)), succeeded)
+  if (!readsMetadata) {
+    return askOne(
+      exchange,
+      context,
+      target,
+      question,
+      deadlineMs,
+      errorCode => failed(coordinatorError(errorCode)),
+      succeeded
+    )
+  }
   askSeveral(exchange, context, [{ target, question }, metadataRead(context)], deadlineMs, ([reply]) => {
     context.metadata.currentAtMs = exchange.startedAt
-    return reply!.kind === 'undeliverable' ? failed(coordinatorError(undeliverableCode(reply as Undeliverable))) : succeeded(reply as R)
+    return reply!.kind === 'undeliverable'
+      ? failed(coordinatorError(undeliverableCode(reply as Undeliverable)))
+      : succeeded(reply as R)
   })
 }
 
@@ -38,10 +60,10 @@ export interface GroupQuestions<Asked extends { readonly groupId: string }, Row 
   /** Each group once. */
   readonly groups: readonly Asked[]
   /** What one coordinator is asked about those that it runs. */
-  question (groups: readonly Asked[]): Question
-  rows (reply: Reply): readonly Row[]
+  question(groups: readonly Asked[]): Question
+  rows(reply: Reply): readonly Row[]
   /** The row of a group of which nobody here said anything. */
-  refused (group: Asked, errorCode: number): Row
+  refused(group: Asked, errorCode: number): Row
   /** See {@link metadataRead}. */
   readonly readsMetadata?: boolean
   /**
@@ -49,14 +71,18 @@ export interface GroupQuestions<Asked extends { readonly groupId: string }, Row 
    *
    * @param isCurrent  the metadata were read, and are not older than the request
    */
-  respond (rows: readonly Row[], isCurrent: boolean): unknown
+  respond(rows: readonly Row[], isCurrent: boolean): unknown
 }
 
 /** Asks about several groups: each coordinator once, about all that it runs. */
 export function askGroups<Asked extends { readonly groupId: string }, Row extends { readonly groupId: string }> (
-  exchange: Exchange, context: RequestContext, { groups, question, rows, refused, readsMetadata = false, respond }: GroupQuestions<Asked, Row>
+  exchange: Exchange,
+  context: RequestContext,
+  { groups, question, rows, refused, readsMetadata = false, respond }: GroupQuestions<Asked, Row>
 ): void {
-  const asked = [...Map.groupBy(groups, ({ groupId }) => context.coordinators.actorOf(groupId))].filter(([target]) => target !== noActor)
+  const asked = [...Map.groupBy(groups, ({ groupId }) => context.coordinators.actorOf(groupId))].filter(([target]) =>
+    target !== noActor
+  )
   const questions: Addressed[] = asked.map(([target, groups]) => ({ target, question: question(groups) }))
   if (readsMetadata && asked.length > 0) questions.push(metadataRead(context))
   askSeveral(exchange, context, questions, groupDeadlineMs, replies => {

@@ -13,16 +13,32 @@ import { undeliverableCode } from './undeliverable.ts'
  * @param succeeded  makes the response from the answer
  */
 export function askOne<R extends Reply, Response> (
-  exchange: Exchange, context: RequestContext, target: ActorId, question: Question, deadlineMs: number,
-  failed: (errorCode: number) => Response, succeeded: (reply: R) => Response
+  exchange: Exchange,
+  context: RequestContext,
+  target: ActorId,
+  question: Question,
+  deadlineMs: number,
+  failed: (errorCode: number) => Response,
+  succeeded: (reply: R) => Response
 ): void {
-  askForClient(exchange, context, target, question, deadlineMs, reply =>
-    reply.kind === 'undeliverable' ? failed(undeliverableCode(reply as Undeliverable)) : succeeded(reply as R))
+  askForClient(
+    exchange,
+    context,
+    target,
+    question,
+    deadlineMs,
+    reply => reply.kind === 'undeliverable' ? failed(undeliverableCode(reply as Undeliverable)) : succeeded(reply as R)
+  )
 }
 
 /** As {@link askOne}, with one way to make the response. A client that leaves takes its question with it: others need the place, and a join may wait for minutes. */
 export function askForClient (
-  exchange: Exchange, context: RequestContext, target: ActorId, question: Question, deadlineMs: number, respond: (reply: Reply) => unknown
+  exchange: Exchange,
+  context: RequestContext,
+  target: ActorId,
+  question: Question,
+  deadlineMs: number,
+  respond: (reply: Reply) => unknown
 ): void {
   let correlation = 0
   exchange.work = { abandoned: () => context.forget(correlation), release: () => {} }

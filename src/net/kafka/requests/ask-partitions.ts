@@ -15,26 +15,38 @@ const deadlineMs = 30_000
 
 export interface PartitionQuestions<Asked extends { readonly index: number }, Answer extends { errorCode: number }> {
   /** Each by its name, or with an empty name by its id. */
-  readonly topics: ReadonlyArray<{ readonly name: string, readonly topicId?: string, readonly partitions: readonly Asked[] }>
-  question (asked: Asked): Question
+  readonly topics: ReadonlyArray<
+    { readonly name: string, readonly topicId?: string, readonly partitions: readonly Asked[] }
+  >
+  question(asked: Asked): Question
   /** An error code that needs no partition to know it; 0 by default. */
-  problem? (asked: Asked): number
+  problem?(asked: Asked): number
   /** A partition's part of the response before it is known; `errorCode` is set when it never will be. */
-  unanswered (asked: Asked): Answer
+  unanswered(asked: Asked): Answer
   /** Fills in the answer for a partition that is to seem empty; without this, clients may not ask about those. */
-  ofEmpty? (asked: Asked, answer: Answer): void
+  ofEmpty?(asked: Asked, answer: Answer): void
   /** Fills in a reply, and calls `done` now or later. */
-  answered (reply: Reply, answer: Answer, done: () => void): void
+  answered(reply: Reply, answer: Answer, done: () => void): void
   /** Makes the response; `{ topics }` by default. */
-  respond? (topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Answer[] }>): unknown
+  respond?(topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Answer[] }>): unknown
 }
 
 /** Asks every partition once and answers the exchange with a response made of `[{ name, topicId, partitions }]`, in the order of the request. */
 export function askPartitions<Asked extends { readonly index: number }, Answer extends { errorCode: number }> (
-  exchange: Exchange, context: RequestContext, questions: PartitionQuestions<Asked, Answer>
+  exchange: Exchange,
+  context: RequestContext,
+  questions: PartitionQuestions<Asked, Answer>
 ): void {
-  const asked = mergedBy(questions.topics, ({ name, topicId = zeroUuid }) => name === '' ? `/${topicId}` : name, same => ({ ...same[0]!, partitions: same.flatMap(({ partitions }) => partitions) }))
-    .map(({ name, topicId = zeroUuid, partitions }) => ({ name, topicId, partitions: distinctBy(partitions, ({ index }) => index) }))
+  const asked = mergedBy(
+    questions.topics,
+    ({ name, topicId = zeroUuid }) => name === '' ? `/${topicId}` : name,
+    same => ({ ...same[0]!, partitions: same.flatMap(({ partitions }) => partitions) })
+  )
+    .map(({ name, topicId = zeroUuid, partitions }) => ({
+      name,
+      topicId,
+      partitions: distinctBy(partitions, ({ index }) => index)
+    }))
   const answers: Answer[] = []
   let open = 1
   const settle = (): void => {
@@ -56,7 +68,12 @@ export function askPartitions<Asked extends { readonly index: number }, Answer e
     }
   }
   const correlations: number[] = []
-  exchange.work = { abandoned: () => { for (const correlation of correlations) context.forget(correlation) }, release: () => {} }
+  exchange.work = {
+    abandoned: () => {
+      for (const correlation of correlations) context.forget(correlation)
+    },
+    release: () => {}
+  }
   for (const { name, topicId, partitions } of asked) {
     const image = context.metadata.find(name, topicId)
     for (const one of partitions) {

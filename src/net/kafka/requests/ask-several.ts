@@ -11,7 +11,13 @@ export interface Addressed {
 }
 
 /** @param respond  makes the response from the replies, in the order of the questions; any of them may be `undeliverable` */
-export function askSeveral (exchange: Exchange, context: RequestContext, questions: readonly Addressed[], deadlineMs: number, respond: (replies: readonly Reply[]) => unknown): void {
+export function askSeveral (
+  exchange: Exchange,
+  context: RequestContext,
+  questions: readonly Addressed[],
+  deadlineMs: number,
+  respond: (replies: readonly Reply[]) => unknown
+): void {
   const replies: Reply[] = []
   // One more than are asked, until all are: an answer may come at once.
   let open = questions.length + 1
@@ -27,7 +33,14 @@ export function askSeveral (exchange: Exchange, context: RequestContext, questio
     }
   }
   const correlations: number[] = []
-  exchange.work = { abandoned: () => { for (const correlation of correlations) context.forget(correlation) }, release: () => {} }
-  for (const [part, { target, question }] of questions.entries()) correlations.push(context.ask(asker, part, target, question, 0, deadlineMs))
+  exchange.work = {
+    abandoned: () => {
+      for (const correlation of correlations) context.forget(correlation)
+    },
+    release: () => {}
+  }
+  for (const [part, { target, question }] of questions.entries()) {
+    correlations.push(context.ask(asker, part, target, question, 0, deadlineMs))
+  }
   settle()
 }

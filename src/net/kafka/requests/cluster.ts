@@ -1,5 +1,13 @@
 /** The brokers of the cluster and the group that keeps its metadata: who they are, how they do, and which of them are to go. */
-import { noNode, type BrokerDrained, type BrokerImage, type BrokerRemoved, type BrokerStatus, type QuorumDescribed, type QuorumMember } from '../../../actors/controller/messages.ts'
+import {
+  noNode,
+  type BrokerDrained,
+  type BrokerImage,
+  type BrokerRemoved,
+  type BrokerStatus,
+  type QuorumDescribed,
+  type QuorumMember
+} from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -22,7 +30,9 @@ const endpointBrokers = 1
 const endpointControllers = 2
 
 /** All that live; before the controller has said who does, this broker alone. */
-export function liveBrokers ({ metadata, options }: RequestContext): ReadonlyArray<Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }> {
+export function liveBrokers (
+  { metadata, options }: RequestContext
+): ReadonlyArray<Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }> {
   const { nodeId, host, port } = options.broker
   return metadata.live.length > 0 ? metadata.live : [{ nodeId, host, port, rack: null }]
 }
@@ -33,24 +43,43 @@ export function controllerOf ({ metadata, options }: RequestContext): number {
   return controller === noNode ? options.broker.nodeId : controller
 }
 
-export function handleDescribeCluster (exchange: Exchange, request: RequestOf<typeof describeCluster>, context: RequestContext): boolean {
+export function handleDescribeCluster (
+  exchange: Exchange,
+  request: RequestOf<typeof describeCluster>,
+  context: RequestContext
+): boolean {
   const { endpointType, includeFencedBrokers, includeClusterAuthorizedOperations } = request
   const isKnown = endpointType === endpointBrokers
   const live = liveBrokers(context).map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack }))
   const fenced = includeFencedBrokers ? context.metadata.cluster.brokers.filter(({ fenced }) => fenced) : []
-  exchange.answer({
-    errorCode: isKnown ? ErrorCode.NONE : endpointType === endpointControllers ? ErrorCode.MISMATCHED_ENDPOINT_TYPE : ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
-    errorMessage: isKnown ? null : 'controllers listen on the brokers\' own addresses',
-    endpointType,
-    clusterId: context.options.broker.clusterId,
-    controllerId: controllerOf(context),
-    brokers: isKnown ? [...live, ...fenced.map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack, isFenced: true }))] : [],
-    clusterAuthorizedOperations: includeClusterAuthorizedOperations ? clusterOperations : operationsNotAsked
-  } satisfies ResponseOf<typeof describeCluster>)
+  exchange.answer(
+    {
+      errorCode: isKnown
+        ? ErrorCode.NONE
+        : endpointType === endpointControllers
+        ? ErrorCode.MISMATCHED_ENDPOINT_TYPE
+        : ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
+      errorMessage: isKnown ? null : "controllers listen on the brokers' own addresses",
+      endpointType,
+      clusterId: context.options.broker.clusterId,
+      controllerId: controllerOf(context),
+      brokers: isKnown
+        ? [
+          ...live,
+          ...fenced.map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack, isFenced: true }))
+        ]
+        : [],
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations ? clusterOperations : operationsNotAsked
+    } satisfies ResponseOf<typeof describeCluster>
+  )
   return true
 }
 
-export function handleDescribeQuorum (exchange: Exchange, request: RequestOf<typeof describeQuorum>, context: RequestContext): boolean {
+export function handleDescribeQuorum (
+  exchange: Exchange,
+  request: RequestOf<typeof describeQuorum>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof describeQuorum>
   type Partition = Response['topics'][number]['partitions'][number]
   const isAsked = (name: string, index: number): boolean => metadataTopics.has(name) && index === 0
@@ -58,9 +87,15 @@ export function handleDescribeQuorum (exchange: Exchange, request: RequestOf<typ
     errorCode: ErrorCode.NONE,
     topics: request.topics.map(({ name, partitions }) => ({
       name,
-      partitions: partitions.map(({ index }) => isAsked(name, index)
-        ? { index, ...partition }
-        : { index, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'only the group of the metadata is told of' })
+      partitions: partitions.map(({ index }) =>
+        isAsked(name, index)
+          ? { index, ...partition }
+          : {
+            index,
+            errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+            errorMessage: 'only the group of the metadata is told of'
+          }
+      )
     })),
     nodes
   })
@@ -68,19 +103,34 @@ export function handleDescribeQuorum (exchange: Exchange, request: RequestOf<typ
     exchange.answer(respond({ errorCode: ErrorCode.NONE }))
     return true
   }
-  askController(exchange, context, { kind: 'describe-quorum' }, deadlineMs,
+  askController(
+    exchange,
+    context,
+    { kind: 'describe-quorum' },
+    deadlineMs,
     (errorCode, errorMessage): Response => respond({ errorCode, errorMessage }),
-    ({ errorCode, errorMessage, leader, term, highWatermark, voters, observers, brokers }: QuorumDescribed): Response => {
-      const replica = (member: QuorumMember): NonNullable<Partition['currentVoters']>[number] => replicaState(member, { leader, highWatermark, nowMs: context.options.wallMs?.() ?? -1 })
+    (
+      { errorCode, errorMessage, leader, term, highWatermark, voters, observers, brokers }: QuorumDescribed
+    ): Response => {
+      const replica = (member: QuorumMember): NonNullable<Partition['currentVoters']>[number] =>
+        replicaState(member, { leader, highWatermark, nowMs: context.options.wallMs?.() ?? -1 })
       const listeners = brokers.filter(({ nodeId }) => voters.some(voter => voter.nodeId === nodeId))
         .map(({ nodeId, raftHost, raftPort }) => ({
           // A broker without `raft_addr` has no listener for other brokers.
-          nodeId, listeners: raftPort === 0 ? [] : [{ name: 'CONTROLLER', host: raftHost, port: raftPort }]
+          nodeId,
+          listeners: raftPort === 0 ? [] : [{ name: 'CONTROLLER', host: raftHost, port: raftPort }]
         }))
       return respond({
-        errorCode, errorMessage, leaderId: leader, leaderEpoch: term, highWatermark, currentVoters: voters.map(replica), observers: observers.map(replica)
+        errorCode,
+        errorMessage,
+        leaderId: leader,
+        leaderEpoch: term,
+        highWatermark,
+        currentVoters: voters.map(replica),
+        observers: observers.map(replica)
       }, listeners)
-    })
+    }
+  )
   return true
 }
 
@@ -92,8 +142,15 @@ interface Quorum {
 }
 
 /** The leader is heard of by nobody, and always has everything. */
-function replicaState ({ nodeId, directoryId, endOffset, silentMs }: QuorumMember, { leader, highWatermark, nowMs }: Quorum): {
-  replicaId: number, replicaDirectoryId: string, logEndOffset: number, lastFetchTimestamp: number, lastCaughtUpTimestamp: number
+function replicaState (
+  { nodeId, directoryId, endOffset, silentMs }: QuorumMember,
+  { leader, highWatermark, nowMs }: Quorum
+): {
+  replicaId: number
+  replicaDirectoryId: string
+  logEndOffset: number
+  lastFetchTimestamp: number
+  lastCaughtUpTimestamp: number
 } {
   const heardMs = nowMs < 0 || silentMs < 0 || nodeId === leader ? -1 : Math.round(nowMs - silentMs)
   return {
@@ -110,13 +167,33 @@ const uuidOf = (directoryId: string): string => {
   return /^[0-9a-f]{32}$/.test(digits) ? digits : zeroUuid
 }
 
-export function handleClusterStatus (exchange: Exchange, _request: RequestOf<typeof clusterStatus>, context: RequestContext): boolean {
+export function handleClusterStatus (
+  exchange: Exchange,
+  _request: RequestOf<typeof clusterStatus>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof clusterStatus>
   const { clusterId } = context.options.broker
-  const member = ({ member, nodeId, directoryId, endOffset, silentMs }: QuorumMember): NonNullable<Response['voters']>[number] =>
-    ({ memberId: member, nodeId, directoryId: uuidOf(directoryId), endOffset, silentMs: Math.round(silentMs) })
-  askController(exchange, context, { kind: 'describe-quorum' }, deadlineMs,
-    (errorCode, errorMessage): Response => ({ errorCode, errorMessage, clusterId, controllerId: context.metadata.cluster.controller }),
+  const member = (
+    { member, nodeId, directoryId, endOffset, silentMs }: QuorumMember
+  ): NonNullable<Response['voters']>[number] => ({
+    memberId: member,
+    nodeId,
+    directoryId: uuidOf(directoryId),
+    endOffset,
+    silentMs: Math.round(silentMs)
+  })
+  askController(
+    exchange,
+    context,
+    { kind: 'describe-quorum' },
+    deadlineMs,
+    (errorCode, errorMessage): Response => ({
+      errorCode,
+      errorMessage,
+      clusterId,
+      controllerId: context.metadata.cluster.controller
+    }),
     (quorum: QuorumDescribed): Response => ({
       errorCode: quorum.errorCode,
       errorMessage: quorum.errorMessage,
@@ -131,31 +208,62 @@ export function handleClusterStatus (exchange: Exchange, _request: RequestOf<typ
       reassigning: quorum.reassigning,
       voters: quorum.voters.map(member),
       observers: quorum.observers.map(member),
-      brokers: [...quorum.brokers, ...unregistered(quorum, context)].map(({ member, silentMs, ...broker }) => ({ ...broker, memberId: member, silentMs: Math.round(silentMs) }))
-    }))
+      brokers: [...quorum.brokers, ...unregistered(quorum, context)].map(({ member, silentMs, ...broker }) => ({
+        ...broker,
+        memberId: member,
+        silentMs: Math.round(silentMs)
+      }))
+    })
+  )
   return true
 }
 
 /** A broker that is a cluster of its own does not register with itself, and is there all the same. */
 function unregistered ({ errorCode, brokers }: QuorumDescribed, { metadata }: RequestContext): BrokerStatus[] {
   const own = metadata.broker(metadata.cluster.self)
-  if (errorCode !== ErrorCode.NONE || own === undefined || brokers.some(({ nodeId }) => nodeId === own.nodeId)) return []
-  const { replicas, leaders, behind } = describeImage(metadata.cluster, metadata.topics()).brokers.find(({ nodeId }) => nodeId === own.nodeId)!
+  if (errorCode !== ErrorCode.NONE || own === undefined || brokers.some(({ nodeId }) => nodeId === own.nodeId)) {
+    return []
+  }
+  const { replicas, leaders, behind } = describeImage(metadata.cluster, metadata.topics()).brokers.find(({ nodeId }) =>
+    nodeId === own.nodeId
+  )!
   return [{ ...own, draining: false, leaving: false, replicas, leaders, behind, silentMs: 0 }]
 }
 
-export function handleDrainBroker (exchange: Exchange, { brokerId, drain }: RequestOf<typeof drainBroker>, context: RequestContext): boolean {
+export function handleDrainBroker (
+  exchange: Exchange,
+  { brokerId, drain }: RequestOf<typeof drainBroker>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof drainBroker>
-  askController(exchange, context, { kind: 'drain-broker', nodeId: brokerId as NodeId, drain }, deadlineMs,
+  askController(
+    exchange,
+    context,
+    { kind: 'drain-broker', nodeId: brokerId as NodeId, drain },
+    deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
-    ({ errorCode, errorMessage, partitionsLeft }: BrokerDrained): Response => ({ errorCode, errorMessage, replicasLeft: partitionsLeft }))
+    ({ errorCode, errorMessage, partitionsLeft }: BrokerDrained): Response => ({
+      errorCode,
+      errorMessage,
+      replicasLeft: partitionsLeft
+    })
+  )
   return true
 }
 
-export function handleUnregisterBroker (exchange: Exchange, { brokerId }: RequestOf<typeof unregisterBroker>, context: RequestContext): boolean {
+export function handleUnregisterBroker (
+  exchange: Exchange,
+  { brokerId }: RequestOf<typeof unregisterBroker>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof unregisterBroker>
-  askController(exchange, context, { kind: 'remove-broker', nodeId: brokerId as NodeId }, deadlineMs,
+  askController(
+    exchange,
+    context,
+    { kind: 'remove-broker', nodeId: brokerId as NodeId },
+    deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
-    ({ errorCode, errorMessage }: BrokerRemoved): Response => ({ errorCode, errorMessage }))
+    ({ errorCode, errorMessage }: BrokerRemoved): Response => ({ errorCode, errorMessage })
+  )
   return true
 }

@@ -7,4 +7,5 @@ export const configResource = { topic: 2, broker: 4, brokerLogger: 8, clientMetr
 export const configSource = { topic: 1, brokerFile: 4, fallback: 5 } as const
 
 /** Returns whether a request is about this broker. An empty name stands for settings that all brokers share, which can only be set in Kafka. */
-export const isThisBroker = (resourceName: string, nodeId: number): boolean => resourceName === '' || (/^\d+$/.test(resourceName) && brokerIdOf(Number(resourceName)) === nodeId)
+export const isThisBroker = (resourceName: string, nodeId: number): boolean =>
+  resourceName === '' || (/^\d+$/.test(resourceName) && brokerIdOf(Number(resourceName)) === nodeId)

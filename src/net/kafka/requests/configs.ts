@@ -1,7 +1,12 @@
 /** The settings that topics and brokers have: DescribeConfigs and ListConfigResources, answered from this thread's own copy of the metadata. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { DescribedSetting } from '../../../base/config/setting-value.ts'
-import { canonicalValue, topicNameProblem, topicSettings, type TopicSetting } from '../../../base/config/topic-config.ts'
+import {
+  canonicalValue,
+  topicNameProblem,
+  topicSettings,
+  type TopicSetting
+} from '../../../base/config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import type { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'
@@ -14,20 +19,41 @@ import { mergedBy } from './distinct.ts'
 type Result = ResponseOf<typeof describeConfigs>['results'][number]
 type Entry = Result['configs'][number]
 type Settings = ReadonlyMap<string, DescribedSetting>
-interface Synonym { readonly name: string, readonly value: string, readonly source: number }
-interface Detail { readonly synonyms?: boolean, readonly documentation?: boolean }
-interface Problem { readonly errorCode: number, readonly errorMessage: string }
+interface Synonym {
+  readonly name: string
+  readonly value: string
+  readonly source: number
+}
+interface Detail {
+  readonly synonyms?: boolean
+  readonly documentation?: boolean
+}
+interface Problem {
+  readonly errorCode: number
+  readonly errorMessage: string
+}
 
 const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
 /** With more resources than this in an answer, the client's next request waits until it is sent. */
 const largeAnswer = 100
 
-export function handleDescribeConfigs (exchange: Exchange, request: RequestOf<typeof describeConfigs>, context: RequestContext): boolean {
+export function handleDescribeConfigs (
+  exchange: Exchange,
+  request: RequestOf<typeof describeConfigs>,
+  context: RequestContext
+): boolean {
   const { includeSynonyms, includeDocumentation } = request
   // A resource that is named again with other keys is answered once, with all of them. A list without keys asks for every setting.
-  const resources = mergedBy(request.resources, ({ resourceType, resourceName }) => `${resourceType}/${resourceName}`, same => ({
-    ...same[0]!, configurationKeys: same.some(({ configurationKeys }) => asksForAll(configurationKeys)) ? null : same.flatMap(({ configurationKeys }) => configurationKeys!)
-  }))
+  const resources = mergedBy(
+    request.resources,
+    ({ resourceType, resourceName }) => `${resourceType}/${resourceName}`,
+    same => ({
+      ...same[0]!,
+      configurationKeys: same.some(({ configurationKeys }) => asksForAll(configurationKeys))
+        ? null
+        : same.flatMap(({ configurationKeys }) => configurationKeys!)
+    })
+  )
   const detail = { synonyms: includeSynonyms, documentation: includeDocumentation }
   const ofTopic = topicDescriber(context.options.brokerSettings, detail)
   const results = resources.map(({ resourceType, resourceName, configurationKeys }): Result => {
@@ -44,37 +70,75 @@ export function handleDescribeConfigs (exchange: Exchange, request: RequestOf<ty
 
 const asksForAll = (keys: readonly string[] | null): keys is null => keys === null || keys.length === 0
 
-function describe (type: number, name: string, { options, metadata }: RequestContext, ofTopic: ReturnType<typeof topicDescriber>, detail: Detail): readonly Entry[] | Problem {
-  const refuse = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Problem => ({ errorCode, errorMessage })
+function describe (
+  type: number,
+  name: string,
+  { options, metadata }: RequestContext,
+  ofTopic: ReturnType<typeof topicDescriber>,
+  detail: Detail
+): readonly Entry[] | Problem {
+  const refuse = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Problem => ({
+    errorCode,
+    errorMessage
+  })
   switch (type) {
     case configResource.topic: {
       const problem = topicNameProblem(name)
       if (problem !== undefined) return refuse(problem, ErrorCode.INVALID_TOPIC_EXCEPTION)
       const topic = metadata.byName(name)
-      return topic === undefined ? refuse(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) : ofTopic(topic.config)
+      return topic === undefined
+        ? refuse(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        : ofTopic(topic.config)
     }
     case configResource.broker:
       if (!isThisBroker(name, options.broker.nodeId)) return refuse(`this is broker ${options.broker.nodeId}`)
-      return name === '' ? [] : Array.from(options.brokerSettings.values(), setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail))
+      return name === ''
+        ? []
+        : Array.from(
+          options.brokerSettings.values(),
+          setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail)
+        )
     case configResource.clientMetrics:
-    case configResource.group: return name === '' ? refuse('the name is missing') : []
-    default: return refuse(`resources of type ${type} have no settings here`)
+    case configResource.group:
+      return name === '' ? refuse('the name is missing') : []
+    default:
+      return refuse(`resources of type ${type} have no settings here`)
   }
 }
 
 /** Returns a function that describes a topic's settings, given its own ones. Topics share the entries of the broker's defaults. */
-export function topicDescriber (broker: Settings, detail: Detail = {}): (own: Readonly<Record<string, string>>) => readonly Entry[] {
+export function topicDescriber (
+  broker: Settings,
+  detail: Detail = {}
+): (own: Readonly<Record<string, string>>) => readonly Entry[] {
   const describe = (setting: TopicSetting, own: string | undefined): Entry => {
     const { name, brokerWide, fallback } = setting
     const defaults = synonymsOf(broker.get(brokerWide ?? ''))
-    const synonyms = own === undefined ? defaults : [{ name, value: canonicalValue(setting, own), source: configSource.topic }, ...defaults]
-    return entryOf(setting, synonyms, synonyms[0]?.value ?? (typeof fallback === 'string' ? fallback : null), false, detail)
+    const synonyms = own === undefined
+      ? defaults
+      : [{ name, value: canonicalValue(setting, own), source: configSource.topic }, ...defaults]
+    return entryOf(
+      setting,
+      synonyms,
+      synonyms[0]?.value ?? (typeof fallback === 'string' ? fallback : null),
+      false,
+      detail
+    )
   }
   const shared = topicSettings.map(setting => describe(setting, undefined))
-  return own => topicSettings.map((setting, i) => own[setting.name] === undefined ? shared[i]! : describe(setting, own[setting.name]))
+  return own =>
+    topicSettings.map((setting, i) =>
+      own[setting.name] === undefined ? shared[i]! : describe(setting, own[setting.name])
+    )
 }
 
-function entryOf ({ name, type, doc }: Pick<DescribedSetting, 'name' | 'type' | 'doc'>, synonyms: readonly Synonym[], value: string | null, readOnly: boolean, detail: Detail): Entry {
+function entryOf (
+  { name, type, doc }: Pick<DescribedSetting, 'name' | 'type' | 'doc'>,
+  synonyms: readonly Synonym[],
+  value: string | null,
+  readOnly: boolean,
+  detail: Detail
+): Entry {
   return {
     name,
     value,
@@ -95,7 +159,11 @@ function synonymsOf (setting: DescribedSetting | undefined): readonly Synonym[] 
   return fallback === null ? given : [...given, { name, value: fallback, source: configSource.fallback }]
 }
 
-export function handleListConfigResources (exchange: Exchange, { resourceTypes }: RequestOf<typeof listConfigResources>, context: RequestContext): boolean {
+export function handleListConfigResources (
+  exchange: Exchange,
+  { resourceTypes }: RequestOf<typeof listConfigResources>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof listConfigResources>
   const known: readonly number[] = Object.values(configResource)
   const isAsked = (type: number): boolean => resourceTypes.length === 0 || resourceTypes.includes(type)
@@ -103,8 +171,12 @@ export function handleListConfigResources (exchange: Exchange, { resourceTypes }
     exchange.answer({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] } satisfies Response)
     return true
   }
-  const brokers = isAsked(configResource.broker) ? liveBrokers(context).map(({ nodeId }) => ({ resourceName: String(nodeId), resourceType: configResource.broker })) : []
-  const topics = isAsked(configResource.topic) ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic })) : []
+  const brokers = isAsked(configResource.broker)
+    ? liveBrokers(context).map(({ nodeId }) => ({ resourceName: String(nodeId), resourceType: configResource.broker }))
+    : []
+  const topics = isAsked(configResource.topic)
+    ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic }))
+    : []
   exchange.answer({ errorCode: ErrorCode.NONE, configResources: [...brokers, ...topics] } satisfies Response)
   return true
 }

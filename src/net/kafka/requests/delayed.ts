@@ -14,24 +14,46 @@ import { askPartitions } from './ask-partitions.ts'
 const messagesMax = 10_000
 export const pageMessagesMax = 1000
 
-interface AskedPartition { readonly index: number, readonly messages: PendingAsk['messages'] }
+interface AskedPartition {
+  readonly index: number
+  readonly messages: PendingAsk['messages']
+}
 type Answer = ResponseOf<typeof delayedQuery>['topics'][number]['partitions'][number]
 type ListAnswer = ResponseOf<typeof delayedList>['topics'][number]['partitions'][number]
 export type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
-export function handleDelayedQuery (exchange: Exchange, { topics }: RequestOf<typeof delayedQuery>, context: RequestContext): boolean {
+export function handleDelayedQuery (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof delayedQuery>,
+  context: RequestContext
+): boolean {
   return askPending('query', exchange, topics, context)
 }
 
-export function handleDelayedCancel (exchange: Exchange, { topics }: RequestOf<typeof delayedCancel>, context: RequestContext): boolean {
+export function handleDelayedCancel (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof delayedCancel>,
+  context: RequestContext
+): boolean {
   return askPending('cancel', exchange, topics, context)
 }
 
-export function handleDelayedReschedule (exchange: Exchange, { topics }: RequestOf<typeof delayedReschedule>, context: RequestContext): boolean {
+export function handleDelayedReschedule (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof delayedReschedule>,
+  context: RequestContext
+): boolean {
   return askPending('reschedule', exchange, topics, context)
 }
 
-export function askPending (action: PendingAsk['action'], exchange: Exchange, topics: ReadonlyArray<{ readonly name: string, readonly topicId: string, readonly partitions: readonly AskedPartition[] }>, context: RequestContext): true {
+export function askPending (
+  action: PendingAsk['action'],
+  exchange: Exchange,
+  topics: ReadonlyArray<
+    { readonly name: string, readonly topicId: string, readonly partitions: readonly AskedPartition[] }
+  >,
+  context: RequestContext
+): true {
   askPartitions(exchange, context, {
     topics,
     problem: ({ messages }) => messages.length > messagesMax ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
@@ -47,10 +69,20 @@ export function askPending (action: PendingAsk['action'], exchange: Exchange, to
   return true
 }
 
-export function handleDelayedList (exchange: Exchange, { topics, fromMs, untilMs, limit }: RequestOf<typeof delayedList>, context: RequestContext): boolean {
+export function handleDelayedList (
+  exchange: Exchange,
+  { topics, fromMs, untilMs, limit }: RequestOf<typeof delayedList>,
+  context: RequestContext
+): boolean {
   askPartitions(exchange, context, {
     topics,
-    question: ({ afterOffset }) => ({ kind: 'pending-list', fromMs, untilMs, afterOffset, limit: Math.min(Math.max(limit, 0), pageMessagesMax) }),
+    question: ({ afterOffset }) => ({
+      kind: 'pending-list',
+      fromMs,
+      untilMs,
+      afterOffset,
+      limit: Math.min(Math.max(limit, 0), pageMessagesMax)
+    }),
     unanswered: ({ index }): Writable<ListAnswer> => ({ index, errorCode: ErrorCode.NONE }),
     answered: (reply, answer, done) => {
       const { kind: _kind, correlation: _correlation, ...listed } = reply as PendingListed

@@ -11,9 +11,15 @@ export function distinctBy<T> (items: readonly T[], keyOf: (item: T) => string |
 }
 
 /** As {@link distinctBy}; items of one key become one with what all of them ask for. */
-export function mergedBy<T> (items: readonly T[], keyOf: (item: T) => string | number, merge: (same: readonly T[]) => T): readonly T[] {
+export function mergedBy<T> (
+  items: readonly T[],
+  keyOf: (item: T) => string | number,
+  merge: (same: readonly T[]) => T
+): readonly T[] {
   const byKey = Map.groupBy(items, keyOf)
-  return byKey.size === items.length ? items : [...byKey.values()].map(same => same.length === 1 ? same[0]! : merge(same))
+  return byKey.size === items.length
+    ? items
+    : [...byKey.values()].map(same => same.length === 1 ? same[0]! : merge(same))
 }
 
 /** The keys that are there more than once. */

@@ -13,7 +13,10 @@ import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController, controllerDeadlineMs } from './ask-controller.ts'
 
-type Features = Pick<ResponseOf<typeof apiVersions>, 'supportedFeatures' | 'finalizedFeaturesEpoch' | 'finalizedFeatures'>
+type Features = Pick<
+  ResponseOf<typeof apiVersions>,
+  'supportedFeatures' | 'finalizedFeaturesEpoch' | 'finalizedFeatures'
+>
 
 /** At version 2 producers have another epoch for each transaction, and make partitions take part by writing to them. */
 const transactionFeature = 'transaction.version'
@@ -25,17 +28,33 @@ export function describeFeatures ({ options, metadata }: RequestContext): Featur
   const { min, max } = options.features ?? featureRange
   const supportedFeatures = [{ name: levelFeature, minVersion: min, maxVersion: max }]
   const finalizedFeatures = [{ name: levelFeature, maxVersionLevel: featureLevel, minVersionLevel: featureLevel }]
-  if (max >= transactionsTopic.level) supportedFeatures.push({ name: transactionFeature, minVersion: transactionVersion, maxVersion: transactionVersion })
-  if (featureLevel >= transactionsTopic.level) finalizedFeatures.push({ name: transactionFeature, maxVersionLevel: transactionVersion, minVersionLevel: transactionVersion })
-  return featureLevel < 1 ? { supportedFeatures } : { supportedFeatures, finalizedFeaturesEpoch: featureLevel, finalizedFeatures }
+  if (max >= transactionsTopic.level) {
+    supportedFeatures.push({ name: transactionFeature, minVersion: transactionVersion, maxVersion: transactionVersion })
+  }
+  if (featureLevel >= transactionsTopic.level) {
+    finalizedFeatures.push({
+      name: transactionFeature,
+      maxVersionLevel: transactionVersion,
+      minVersionLevel: transactionVersion
+    })
+  }
+  return featureLevel < 1
+    ? { supportedFeatures }
+    : { supportedFeatures, finalizedFeaturesEpoch: featureLevel, finalizedFeatures }
 }
 
 /** Raises the level, for good. All of the request is done or nothing. */
-export function handleUpdateFeatures (exchange: Exchange, request: RequestOf<typeof updateFeatures>, context: RequestContext): boolean {
+export function handleUpdateFeatures (
+  exchange: Exchange,
+  request: RequestOf<typeof updateFeatures>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof updateFeatures>
   const { features, validateOnly } = request
   const respond = (errorCode: number, errorMessage: string | null): Response => ({
-    errorCode, errorMessage, results: errorCode === ErrorCode.NONE ? features.map(({ name }) => ({ name, errorCode, errorMessage })) : []
+    errorCode,
+    errorMessage,
+    results: errorCode === ErrorCode.NONE ? features.map(({ name }) => ({ name, errorCode, errorMessage })) : []
   })
   const problem = features.map(featureProblem).find(found => found !== undefined) ??
     (features.length > 1 ? `${levelFeature} is named ${features.length} times` : undefined)
@@ -47,12 +66,20 @@ export function handleUpdateFeatures (exchange: Exchange, request: RequestOf<typ
     exchange.answer(respond(ErrorCode.NONE, null))
     return true
   }
-  askController(exchange, context, { kind: 'finalize-feature', level: features[0]!.maxVersionLevel, validateOnly }, controllerDeadlineMs(request.timeoutMs),
-    respond, ({ errorCode, errorMessage }: FeatureAnswered) => respond(errorCode, errorMessage))
+  askController(
+    exchange,
+    context,
+    { kind: 'finalize-feature', level: features[0]!.maxVersionLevel, validateOnly },
+    controllerDeadlineMs(request.timeoutMs),
+    respond,
+    ({ errorCode, errorMessage }: FeatureAnswered) => respond(errorCode, errorMessage)
+  )
   return true
 }
 
-function featureProblem ({ name, maxVersionLevel }: RequestOf<typeof updateFeatures>['features'][number]): string | undefined {
+function featureProblem (
+  { name, maxVersionLevel }: RequestOf<typeof updateFeatures>['features'][number]
+): string | undefined {
   if (name === transactionFeature) return `${name} follows from ${levelFeature}`
   if (name !== levelFeature) return `there is no feature ${name}, only ${levelFeature}`
   return maxVersionLevel < 1 ? `${levelFeature} cannot be taken away` : undefined

@@ -77,13 +77,17 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
     if (sessionId !== 0) session.fetchSession = undefined
   } else if (sessionEpoch === 0) {
     const targets = fetchTargets(request.topics)
-    session.fetchSession = targets.size <= sessionPartitionsMax ? new FetchSession(context.nextFetchSessionId(), targets) : undefined
+    session.fetchSession = targets.size <= sessionPartitionsMax
+      ? new FetchSession(context.nextFetchSessionId(), targets)
+      : undefined
     fetchSession = session.fetchSession
   } else {
     fetchSession = session.fetchSession
     const errorCode = fetchSession === undefined || fetchSession.id !== sessionId
       ? ErrorCode.FETCH_SESSION_ID_NOT_FOUND
-      : fetchSession.epoch !== sessionEpoch ? ErrorCode.INVALID_FETCH_SESSION_EPOCH : ErrorCode.NONE
+      : fetchSession.epoch !== sessionEpoch
+      ? ErrorCode.INVALID_FETCH_SESSION_EPOCH
+      : ErrorCode.NONE
     if (errorCode !== ErrorCode.NONE) {
       session.fetchEnded()
       exchange.answer({ errorCode, sessionId: 0, topics: [] } satisfies Response)
@@ -122,7 +126,14 @@ class FetchRequest implements Asker, TimeWaiter, Work {
   /** Bytes copied out of partitions' memory. */
   #copiedBytes = 0
 
-  constructor (exchange: Exchange, request: Request, context: RequestContext, targets: readonly FetchTarget[], session: FetchSession | undefined, incremental: boolean) {
+  constructor (
+    exchange: Exchange,
+    request: Request,
+    context: RequestContext,
+    targets: readonly FetchTarget[],
+    session: FetchSession | undefined,
+    incremental: boolean
+  ) {
     this.#exchange = exchange
     exchange.work = this
     this.#context = context
@@ -144,7 +155,9 @@ class FetchRequest implements Asker, TimeWaiter, Work {
     let errorCode: ErrorCode = ErrorCode.NONE
     if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
     else if (partition === undefined) errorCode = noPartition(image, target.topic === '')
-    else if (partition.actor === noActor || this.#exchange.session.thread?.isHere(partition.actor) === false) errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    else if (partition.actor === noActor || this.#exchange.session.thread?.isHere(partition.actor) === false) {
+      errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
     return {
       target,
       actor: partition?.actor ?? noActor,
@@ -182,9 +195,23 @@ class FetchRequest implements Asker, TimeWaiter, Work {
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
     const replicaOk = this.#rack !== ''
     // The answer may come before this returns.
-    const correlation = this.#context.ask(this, i, part.actor, {
-      kind: 'fetch', offset, bytesMax, leaderEpoch, beyond, replicaOk, lastFetchedEpoch, committedOnly: this.#committedOnly
-    }, 0, deadlineMs)
+    const correlation = this.#context.ask(
+      this,
+      i,
+      part.actor,
+      {
+        kind: 'fetch',
+        offset,
+        bytesMax,
+        leaderEpoch,
+        beyond,
+        replicaOk,
+        lastFetchedEpoch,
+        committedOnly: this.#committedOnly
+      },
+      0,
+      deadlineMs
+    )
     part.correlation = correlation
   }
 
@@ -233,7 +260,9 @@ class FetchRequest implements Asker, TimeWaiter, Work {
 
   /** Bytes lent out of a partition's memory are valid only now. They are copied as far as the answer has room for them: the file has them too. */
   #copy (part: Part, plan: NonNullable<Part['plan']>, memory: Uint8Array): void {
-    if (this.#copiedBytes === 0 || this.#copiedBytes + memory.length <= this.#bytesMax) part.lease = this.#context.reader.copy(memory)
+    if (this.#copiedBytes === 0 || this.#copiedBytes + memory.length <= this.#bytesMax) {
+      part.lease = this.#context.reader.copy(memory)
+    }
     if (part.lease === undefined) part.plan = { ...plan, memory: undefined }
     else this.#copiedBytes += memory.length
   }
@@ -300,7 +329,11 @@ class FetchRequest implements Asker, TimeWaiter, Work {
       if (!part.waiting) continue
       part.waiting = false
       this.#context.forget(part.correlation)
-      this.#context.tell<Unwatch>(part.actor, { kind: 'unwatch', replyTo: this.#context.self, correlation: part.correlation })
+      this.#context.tell<Unwatch>(part.actor, {
+        kind: 'unwatch',
+        replyTo: this.#context.self,
+        correlation: part.correlation
+      })
     }
     this.#open = 0
   }
@@ -347,11 +380,17 @@ class FetchRequest implements Asker, TimeWaiter, Work {
         // The first partition with data gets at least one batch, however large.
         if (!first && bytes <= 0 && !isFiller) continue
         this.#open++
-        reader.read(this.#context.options.partitionDirectory(part.topicId!, part.target.index), plan, bytes, first, (error, lease) => {
-          part.lease = lease
-          if (error !== undefined) part.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
-          this.#settle()
-        })
+        reader.read(
+          this.#context.options.partitionDirectory(part.topicId!, part.target.index),
+          plan,
+          bytes,
+          first,
+          (error, lease) => {
+            part.lease = lease
+            if (error !== undefined) part.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+            this.#settle()
+          }
+        )
         bytesLeft -= bytes
       }
       if (!isFiller) first = false
@@ -368,11 +407,17 @@ class FetchRequest implements Asker, TimeWaiter, Work {
       const records = errorCode === ErrorCode.NONE && lease !== undefined ? lease.bytes : noBytes
       if (errorCode !== ErrorCode.NONE) this.#context.countError(errorCode)
       if (records.length > 0) {
-        this.#context.count(part.plan?.memory === undefined ? metrics.fetchedFileBytes : metrics.fetchedMemoryBytes, records.length)
+        this.#context.count(
+          part.plan?.memory === undefined ? metrics.fetchedFileBytes : metrics.fetchedMemoryBytes,
+          records.length
+        )
         this.#context.options.topicMetrics?.of(part.topicId!).add(topicMetrics.fetchedBytes, records.length)
       }
-      if (this.#incremental && records.length === 0 && errorCode === ErrorCode.NONE && readReplica === noNode && diverging === null &&
-        highWatermark === target.toldHighWatermark && logStartOffset === target.toldLogStartOffset) continue
+      if (
+        this.#incremental && records.length === 0 && errorCode === ErrorCode.NONE && readReplica === noNode &&
+        diverging === null &&
+        highWatermark === target.toldHighWatermark && logStartOffset === target.toldLogStartOffset
+      ) continue
       target.toldHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
       target.toldLogStartOffset = logStartOffset
       if (records.length > 0) this.#session?.rotate(target)
@@ -383,7 +428,10 @@ class FetchRequest implements Asker, TimeWaiter, Work {
       let currentLeader: PartitionResponse['currentLeader'] = null
       if (errorCode !== ErrorCode.NONE && this.#exchange.session.takesHints) {
         hints ??= new LeaderHints(this.#context)
-        currentLeader = hints.of(errorCode, this.#context.metadata.find(target.topic, target.topicId)?.partitions[target.index])
+        currentLeader = hints.of(
+          errorCode,
+          this.#context.metadata.find(target.topic, target.topicId)?.partitions[target.index]
+        )
       }
       topic.partitions.push({
         index: target.index,
@@ -400,7 +448,9 @@ class FetchRequest implements Asker, TimeWaiter, Work {
       })
     }
     this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
-    this.#exchange.answer({ sessionId: this.#session?.id ?? 0, topics, nodeEndpoints: hints?.endpoints ?? none } satisfies Response)
+    this.#exchange.answer(
+      { sessionId: this.#session?.id ?? 0, topics, nodeEndpoints: hints?.endpoints ?? none } satisfies Response
+    )
   }
 
   /** The answer has left, or never will. */

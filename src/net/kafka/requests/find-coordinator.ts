@@ -10,14 +10,26 @@ import { askController, controllerDeadlineMs } from './ask-controller.ts'
 
 type Request = RequestOf<typeof findCoordinator>
 type Response = ResponseOf<typeof findCoordinator>
-interface Found { readonly errorCode: number, readonly errorMessage: string | null, readonly nodeId: number, readonly host: string, readonly port: number }
+interface Found {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+}
 
 const keyTypeGroup = 0
 const keyTypeTransaction = 1
 /** A client waits this long for the topic's partitions to have leaders; then it asks again. */
 const makeTopicMs = 5000
 
-const nobody = (errorCode: number, errorMessage: string): Found => ({ errorCode, errorMessage, nodeId: -1, host: '', port: -1 })
+const nobody = (errorCode: number, errorMessage: string): Found => ({
+  errorCode,
+  errorMessage,
+  nodeId: -1,
+  host: '',
+  port: -1
+})
 
 export function handleFindCoordinator (exchange: Exchange, request: Request, context: RequestContext): boolean {
   const missing = missingTopic(request.keyType, context)
@@ -30,9 +42,14 @@ export function handleFindCoordinator (exchange: Exchange, request: Request, con
     return true
   }
   const { name } = missing
-  askController(exchange, context, { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs }, controllerDeadlineMs(makeTopicMs),
+  askController(
+    exchange,
+    context,
+    { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs },
+    controllerDeadlineMs(makeTopicMs),
     (_errorCode, errorMessage) => respond(errorMessage),
-    ({ results }: TopicsCreated) => respond(results[0]?.errorMessage ?? `topic ${name} is being made`))
+    ({ results }: TopicsCreated) => respond(results[0]?.errorMessage ?? `topic ${name} is being made`)
+  )
   return true
 }
 
@@ -43,12 +60,23 @@ function missingTopic (keyType: number, { coordinators, transactions }: RequestC
 }
 
 /** @param problem  why there is no coordinator, if there is none */
-function findOne (keyType: number, key: string, version: number, { coordinators, transactions }: RequestContext, problem: string): Found {
+function findOne (
+  keyType: number,
+  key: string,
+  version: number,
+  { coordinators, transactions }: RequestContext,
+  problem: string
+): Found {
   if (keyType === keyTypeTransaction && !transactions.isKnown) {
     // Clients that speak version 4 show the message. librdkafka, which does not, asks again and again unless it is told that it may not.
-    return nobody(version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'this broker has no transactions')
+    return nobody(
+      version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+      'this broker has no transactions'
+    )
   }
-  if (keyType !== keyTypeGroup && keyType !== keyTypeTransaction) return nobody(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
+  if (keyType !== keyTypeGroup && keyType !== keyTypeTransaction) {
+    return nobody(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
+  }
   const broker = (keyType === keyTypeGroup ? coordinators : transactions).brokerOf(key)
   if (broker === undefined) return nobody(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
   const { nodeId, host, port } = broker

@@ -1,8 +1,18 @@
 /** The group APIs: translated to the coordinator's messages and back. */
 import type { TopicImage } from '../../../actors/controller/messages.ts'
 import type {
-  DescribedGroup, FetchedGroup, GroupsDeleted, GroupsDescribed, GroupsListed, HeartbeatTaken, Joined, Left,
-  OffsetsCommitted, OffsetsDeleted, OffsetsFetched, Synced
+  DescribedGroup,
+  FetchedGroup,
+  GroupsDeleted,
+  GroupsDescribed,
+  GroupsListed,
+  HeartbeatTaken,
+  Joined,
+  Left,
+  OffsetsCommitted,
+  OffsetsDeleted,
+  OffsetsFetched,
+  Synced
 } from '../../../actors/groups/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { TopicId } from '../../../base/domain/ids.ts'
@@ -32,138 +42,246 @@ const tryAgain = ErrorCode.NOT_COORDINATOR
 /** A join or sync waits for the other members, up to the longest of their rebalance timeouts. */
 const joinDeadlineMsMax = 31 * 60_000
 
-export function handleJoinGroup (exchange: Exchange, request: RequestOf<typeof joinGroup>, context: RequestContext): boolean {
+export function handleJoinGroup (
+  exchange: Exchange,
+  request: RequestOf<typeof joinGroup>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof joinGroup>
   const { groupId, memberId, groupInstanceId, sessionTimeoutMs, protocolType, protocols } = request
   const rebalanceTimeoutMs = request.rebalanceTimeoutMs === -1 ? sessionTimeoutMs : request.rebalanceTimeoutMs
   const { version, session } = exchange
-  askGroup(exchange, context, {
-    kind: 'join-group',
-    groupId,
-    memberId,
-    instanceId: groupInstanceId,
-    clientId: session.clientId ?? '',
-    clientHost: `/${session.connection.remote.replace(/:\d+$/, '')}`,
-    sessionTimeoutMs,
-    rebalanceTimeoutMs,
-    protocolType,
-    protocols,
-    memberIdRequired: version >= 4,
-    canSkipAssignment: version >= 9
-  }, joinDeadlineMsMax,
-  (errorCode): Response => ({ errorCode, protocolName: version >= 7 ? null : '', leader: '', memberId, members: [] }),
-  (joined: Joined): Response => ({
-    errorCode: joined.errorCode,
-    generationId: joined.generation,
-    protocolType: joined.protocolType,
-    protocolName: joined.protocolName ?? (version >= 7 ? null : ''),
-    leader: joined.leader,
-    skipAssignment: joined.skipAssignment,
-    memberId: joined.memberId,
-    members: joined.members.map(({ memberId, instanceId, metadata }) => ({ memberId, groupInstanceId: instanceId, metadata }))
-  }))
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'join-group',
+      groupId,
+      memberId,
+      instanceId: groupInstanceId,
+      clientId: session.clientId ?? '',
+      clientHost: `/${session.connection.remote.replace(/:\d+$/, '')}`,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      protocolType,
+      protocols,
+      memberIdRequired: version >= 4,
+      canSkipAssignment: version >= 9
+    },
+    joinDeadlineMsMax,
+    (errorCode): Response => ({ errorCode, protocolName: version >= 7 ? null : '', leader: '', memberId, members: [] }),
+    (joined: Joined): Response => ({
+      errorCode: joined.errorCode,
+      generationId: joined.generation,
+      protocolType: joined.protocolType,
+      protocolName: joined.protocolName ?? (version >= 7 ? null : ''),
+      leader: joined.leader,
+      skipAssignment: joined.skipAssignment,
+      memberId: joined.memberId,
+      members: joined.members.map(({ memberId, instanceId, metadata }) => ({
+        memberId,
+        groupInstanceId: instanceId,
+        metadata
+      }))
+    })
+  )
   return true
 }
 
-export function handleSyncGroup (exchange: Exchange, request: RequestOf<typeof syncGroup>, context: RequestContext): boolean {
+export function handleSyncGroup (
+  exchange: Exchange,
+  request: RequestOf<typeof syncGroup>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof syncGroup>
   const { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments } = request
-  askGroup(exchange, context, {
-    kind: 'sync-group', groupId, generation: generationId, memberId, instanceId: groupInstanceId, protocolType, protocolName, assignments
-  }, joinDeadlineMsMax,
-  (errorCode): Response => ({ errorCode, assignment: new Uint8Array(0) }),
-  ({ errorCode, protocolType, protocolName, assignment }: Synced): Response => ({ errorCode, protocolType, protocolName, assignment }))
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'sync-group',
+      groupId,
+      generation: generationId,
+      memberId,
+      instanceId: groupInstanceId,
+      protocolType,
+      protocolName,
+      assignments
+    },
+    joinDeadlineMsMax,
+    (errorCode): Response => ({ errorCode, assignment: new Uint8Array(0) }),
+    ({ errorCode, protocolType, protocolName, assignment }: Synced): Response => ({
+      errorCode,
+      protocolType,
+      protocolName,
+      assignment
+    })
+  )
   return true
 }
 
-export function handleHeartbeat (exchange: Exchange, request: RequestOf<typeof heartbeat>, context: RequestContext): boolean {
+export function handleHeartbeat (
+  exchange: Exchange,
+  request: RequestOf<typeof heartbeat>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof heartbeat>
   const { groupId, generationId, memberId, groupInstanceId } = request
-  askGroup(exchange, context, { kind: 'heartbeat', groupId, generation: generationId, memberId, instanceId: groupInstanceId }, groupDeadlineMs,
+  askGroup(
+    exchange,
+    context,
+    { kind: 'heartbeat', groupId, generation: generationId, memberId, instanceId: groupInstanceId },
+    groupDeadlineMs,
     (errorCode): Response => ({ errorCode }),
-    ({ errorCode }: HeartbeatTaken): Response => ({ errorCode }))
+    ({ errorCode }: HeartbeatTaken): Response => ({ errorCode })
+  )
   return true
 }
 
-export function handleLeaveGroup (exchange: Exchange, request: RequestOf<typeof leaveGroup>, context: RequestContext): boolean {
+export function handleLeaveGroup (
+  exchange: Exchange,
+  request: RequestOf<typeof leaveGroup>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof leaveGroup>
   const single = exchange.version <= 2
-  const members = single ? [{ memberId: request.memberId, instanceId: null }] : request.members.map(({ memberId, groupInstanceId }) => ({ memberId, instanceId: groupInstanceId }))
-  askGroup(exchange, context, { kind: 'leave-group', groupId: request.groupId, members }, groupDeadlineMs,
+  const members = single
+    ? [{ memberId: request.memberId, instanceId: null }]
+    : request.members.map(({ memberId, groupInstanceId }) => ({ memberId, instanceId: groupInstanceId }))
+  askGroup(
+    exchange,
+    context,
+    { kind: 'leave-group', groupId: request.groupId, members },
+    groupDeadlineMs,
     (errorCode): Response => ({ errorCode }),
     ({ errorCode, members }: Left): Response => ({
       errorCode: single && errorCode === ErrorCode.NONE ? members[0]?.errorCode ?? ErrorCode.NONE : errorCode,
-      members: members.map(({ memberId, instanceId, errorCode }) => ({ memberId, groupInstanceId: instanceId, errorCode }))
-    }))
+      members: members.map(({ memberId, instanceId, errorCode }) => ({
+        memberId,
+        groupInstanceId: instanceId,
+        errorCode
+      }))
+    })
+  )
   return true
 }
 
-export function handleOffsetCommit (exchange: Exchange, request: RequestOf<typeof offsetCommit>, context: RequestContext): boolean {
+export function handleOffsetCommit (
+  exchange: Exchange,
+  request: RequestOf<typeof offsetCommit>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof offsetCommit>
   const { groupId, generationIdOrMemberEpoch, memberId, groupInstanceId } = request
   const unknown = exchange.version >= 10 ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   const offsets = offsetsToCommit(request.topics, unknown, context)
   const mayBeOld = exchange.version < 10 && exchange.startedAt - context.metadata.currentAtMs >= currentMs
-  askGroup(exchange, context, {
-    kind: 'offset-commit', groupId, generation: generationIdOrMemberEpoch, memberId, instanceId: groupInstanceId, topics: offsets.topics
-  }, groupDeadlineMs,
-  (errorCode): Response => offsets.respond(() => errorCode),
-  ({ errorCodes }: OffsetsCommitted): Response => offsets.respond(offsets.isLost() ? () => tryAgain : part => errorCodes[part]!), mayBeOld)
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'offset-commit',
+      groupId,
+      generation: generationIdOrMemberEpoch,
+      memberId,
+      instanceId: groupInstanceId,
+      topics: offsets.topics
+    },
+    groupDeadlineMs,
+    (errorCode): Response => offsets.respond(() => errorCode),
+    ({ errorCodes }: OffsetsCommitted): Response =>
+      offsets.respond(offsets.isLost() ? () => tryAgain : part => errorCodes[part]!),
+    mayBeOld
+  )
   return true
 }
 
 interface AskedGroup {
   readonly groupId: string
-  readonly topics: ReadonlyArray<{ readonly name: string, readonly topicId: string, readonly partitionIndexes: readonly number[] }> | null
+  readonly topics:
+    ReadonlyArray<{ readonly name: string, readonly topicId: string, readonly partitionIndexes: readonly number[] }> |
+    null
 }
 
 /** Each group, each topic of it and each partition of that once. Where one of them asks for all topics, all it is. */
 function distinctGroups (groups: readonly AskedGroup[]): readonly AskedGroup[] {
   const merged = mergedBy(groups, ({ groupId }) => groupId, same => ({
-    groupId: same[0]!.groupId, topics: same.some(({ topics }) => topics === null) ? null : same.flatMap(({ topics }) => topics!)
+    groupId: same[0]!.groupId,
+    topics: same.some(({ topics }) => topics === null) ? null : same.flatMap(({ topics }) => topics!)
   }))
   return merged.map(({ groupId, topics }) => ({
     groupId,
     topics: topics === null
       ? null
       : [...Map.groupBy(topics, ({ name, topicId }) => `${topicId}/${name}`).values()].map(same => ({
-          ...same[0]!, partitionIndexes: [...new Set(same.flatMap(({ partitionIndexes }) => partitionIndexes))]
-        }))
+        ...same[0]!,
+        partitionIndexes: [...new Set(same.flatMap(({ partitionIndexes }) => partitionIndexes))]
+      }))
   }))
 }
 
-export function handleOffsetFetch (exchange: Exchange, request: RequestOf<typeof offsetFetch>, context: RequestContext): boolean {
+export function handleOffsetFetch (
+  exchange: Exchange,
+  request: RequestOf<typeof offsetFetch>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof offsetFetch>
   const single = exchange.version <= 7
   const byId = exchange.version >= 10
-  const groups = distinctGroups(single ? [{ groupId: request.groupId, topics: request.topics?.map(topic => ({ ...topic, topicId: zeroUuid })) ?? null }] : request.groups)
-  const imageOf = ({ name, topicId }: { name: string, topicId: string }): TopicImage | undefined => byId ? context.metadata.byId(topicId) : context.metadata.byName(name)
+  const groups = distinctGroups(
+    single
+      ? [{ groupId: request.groupId, topics: request.topics?.map(topic => ({ ...topic, topicId: zeroUuid })) ?? null }]
+      : request.groups
+  )
+  const imageOf = ({ name, topicId }: { name: string, topicId: string }): TopicImage | undefined =>
+    byId ? context.metadata.byId(topicId) : context.metadata.byName(name)
   const isKnown = (id: TopicId): boolean => context.metadata.byId(id) !== undefined
-  const rowOf = (fetched: FetchedGroup, asked: AskedGroup, isCurrent: boolean): { groupId: string, errorCode: number, topics: FetchedTopic[] } => {
+  const rowOf = (
+    fetched: FetchedGroup,
+    asked: AskedGroup,
+    isCurrent: boolean
+  ): { groupId: string, errorCode: number, topics: FetchedTopic[] } => {
     const { groupId } = fetched
     const topics = fetched.topics.filter(({ id }) => isKnown(id))
-    const partitionsOf = new Map<string, FetchedPartition[]>(topics.map(({ id, partitions }) => [id, partitions.map(({ partition, offset, leaderEpoch, metadata, errorCode }) => ({
-      index: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch, metadata, errorCode
-    }))]))
+    const partitionsOf = new Map<string, FetchedPartition[]>(
+      topics.map((
+        { id, partitions }
+      ) => [
+        id,
+        partitions.map(({ partition, offset, leaderEpoch, metadata, errorCode }) => ({
+          index: partition,
+          committedOffset: offset,
+          committedLeaderEpoch: leaderEpoch,
+          metadata,
+          errorCode
+        }))
+      ])
+    )
     // This broker has heard of it since it asked the coordinator, which was asked about an older topic of that name, or about none.
     const isNews = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
     // The group has committed in a topic that is not known here. If that is not certainly deleted, "nothing committed" could be wrong, and a
     // consumer that believed it would skip or repeat records.
     const isBehind = !isCurrent && (topics.length < fetched.topics.length || !fetched.others.every(isKnown))
-    const errorCode = fetched.errorCode === ErrorCode.NONE && (isBehind || asked.topics?.some(topic => isNews(imageOf(topic)))) ? tryAgain : fetched.errorCode
+    const errorCode =
+      fetched.errorCode === ErrorCode.NONE && (isBehind || asked.topics?.some(topic => isNews(imageOf(topic))))
+        ? tryAgain
+        : fetched.errorCode
     if (errorCode !== ErrorCode.NONE) {
       // Version 1 has no place for an error of the group: each partition carries it. aiokafka and sarama look for it only there, also in
       // later versions. librdkafka, which uses 7 and later, asks again for unstable partitions, and never for others with an error or missing ones.
       const partitionCode = exchange.version >= 7 ? ErrorCode.UNSTABLE_OFFSET_COMMIT : errorCode
       return { groupId, errorCode, topics: asked.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
     }
-    const wanted = asked.topics ?? topics.map(({ id }) => ({ name: context.metadata.byId(id)!.name, topicId: id, partitionIndexes: [] }))
+    const wanted = asked.topics ??
+      topics.map(({ id }) => ({ name: context.metadata.byId(id)!.name, topicId: id, partitionIndexes: [] }))
     return {
       groupId,
       errorCode,
       topics: wanted.map(topic => {
         const partitions = partitionsOf.get(imageOf(topic)?.id ?? '')
-        return partitions === undefined ? nothingFetched(topic, byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.NONE) : { name: topic.name, topicId: topic.topicId, partitions }
+        return partitions === undefined
+          ? nothingFetched(topic, byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.NONE)
+          : { name: topic.name, topicId: topic.topicId, partitions }
       })
     }
   }
@@ -191,27 +309,68 @@ export function handleOffsetFetch (exchange: Exchange, request: RequestOf<typeof
   return true
 }
 
-interface FetchedTopic { name: string, topicId: string, partitions: FetchedPartition[] }
-interface FetchedPartition { index: number, committedOffset: number, committedLeaderEpoch: number, metadata: string, errorCode: number }
-
-function nothingFetched ({ name, topicId, partitionIndexes }: NonNullable<AskedGroup['topics']>[number], errorCode: number): FetchedTopic {
-  return { name, topicId, partitions: partitionIndexes.map(index => ({ index, committedOffset: -1, committedLeaderEpoch: -1, metadata: '', errorCode })) }
+interface FetchedTopic {
+  name: string
+  topicId: string
+  partitions: FetchedPartition[]
+}
+interface FetchedPartition {
+  index: number
+  committedOffset: number
+  committedLeaderEpoch: number
+  metadata: string
+  errorCode: number
 }
 
-export function handleOffsetDelete (exchange: Exchange, request: RequestOf<typeof offsetDelete>, context: RequestContext): boolean {
+function nothingFetched (
+  { name, topicId, partitionIndexes }: NonNullable<AskedGroup['topics']>[number],
+  errorCode: number
+): FetchedTopic {
+  return {
+    name,
+    topicId,
+    partitions: partitionIndexes.map(index => ({
+      index,
+      committedOffset: -1,
+      committedLeaderEpoch: -1,
+      metadata: '',
+      errorCode
+    }))
+  }
+}
+
+export function handleOffsetDelete (
+  exchange: Exchange,
+  request: RequestOf<typeof offsetDelete>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof offsetDelete>
   if (request.groupId === '') {
     exchange.answer({ errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] } satisfies Response)
     return true
   }
   const asked = [...Map.groupBy(request.topics, ({ name }) => name)].map(([name, same]) => ({
-    name, image: context.metadata.byName(name), indexes: [...new Set(same.flatMap(({ partitions }) => partitions.map(({ index }) => index)))]
+    name,
+    image: context.metadata.byName(name),
+    indexes: [...new Set(same.flatMap(({ partitions }) => partitions.map(({ index }) => index)))]
   }))
-  const topics = asked.flatMap(({ name, image, indexes }) => image === undefined ? [] : [{ id: image.id, name, partitions: indexes.filter(index => image.partitions[index] !== undefined) }])
-  askGroup(exchange, context, { kind: 'offset-delete', groupId: request.groupId, topics }, groupDeadlineMs,
+  const topics = asked.flatMap(({ name, image, indexes }) =>
+    image === undefined
+      ? []
+      : [{ id: image.id, name, partitions: indexes.filter(index => image.partitions[index] !== undefined) }]
+  )
+  askGroup(
+    exchange,
+    context,
+    { kind: 'offset-delete', groupId: request.groupId, topics },
+    groupDeadlineMs,
     (errorCode): Response => ({ errorCode, topics: [] }),
     ({ errorCode, topics }: OffsetsDeleted): Response => {
-      const codes = new Map(topics.flatMap(({ id, partitions }) => partitions.map(({ partition, errorCode }) => [`${id}/${partition}`, errorCode])))
+      const codes = new Map(
+        topics.flatMap(({ id, partitions }) =>
+          partitions.map(({ partition, errorCode }) => [`${id}/${partition}`, errorCode])
+        )
+      )
       return {
         errorCode,
         topics: errorCode !== ErrorCode.NONE
@@ -219,21 +378,36 @@ export function handleOffsetDelete (exchange: Exchange, request: RequestOf<typeo
           : asked.map(({ name, image, indexes }) => ({
             name,
             partitions: indexes.map(index => ({
-              index, errorCode: image?.partitions[index] === undefined ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : codes.get(`${image.id}/${index}`)!
+              index,
+              errorCode: image?.partitions[index] === undefined
+                ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+                : codes.get(`${image.id}/${index}`)!
             }))
           }))
       }
-    })
+    }
+  )
   return true
 }
 
-export function handleDescribeGroups (exchange: Exchange, request: RequestOf<typeof describeGroups>, context: RequestContext): boolean {
+export function handleDescribeGroups (
+  exchange: Exchange,
+  request: RequestOf<typeof describeGroups>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof describeGroups>
   askGroups(exchange, context, {
     groups: [...new Set(request.groups)].map(groupId => ({ groupId })),
     question: groups => ({ kind: 'describe-groups', groupIds: groups.map(({ groupId }) => groupId) }),
     rows: reply => (reply as GroupsDescribed).groups,
-    refused: ({ groupId }, errorCode): DescribedGroup => ({ errorCode, groupId, state: 'Dead', protocolType: '', protocolName: '', members: [] }),
+    refused: ({ groupId }, errorCode): DescribedGroup => ({
+      errorCode,
+      groupId,
+      state: 'Dead',
+      protocolType: '',
+      protocolName: '',
+      members: []
+    }),
     respond: (groups): Response => ({
       groups: groups.map(({ groupId, errorCode, state, protocolType, protocolName, members }) => ({
         // Earlier versions take a group that is not there for a dead one.
@@ -245,7 +419,12 @@ export function handleDescribeGroups (exchange: Exchange, request: RequestOf<typ
         protocolType,
         protocolData: protocolName,
         members: members.map(({ memberId, instanceId, clientId, clientHost, metadata, assignment }) => ({
-          memberId, groupInstanceId: instanceId, clientId, clientHost, memberMetadata: metadata, memberAssignment: assignment
+          memberId,
+          groupInstanceId: instanceId,
+          clientId,
+          clientHost,
+          memberMetadata: metadata,
+          memberAssignment: assignment
         })),
         authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsNotAsked
       }))
@@ -255,7 +434,11 @@ export function handleDescribeGroups (exchange: Exchange, request: RequestOf<typ
 }
 
 /** Of this broker: clients ask all of them. */
-export function handleListGroups (exchange: Exchange, request: RequestOf<typeof listGroups>, context: RequestContext): boolean {
+export function handleListGroups (
+  exchange: Exchange,
+  request: RequestOf<typeof listGroups>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof listGroups>
   const { statesFilter: states, typesFilter: types } = request
   // A thread coordinates nothing by itself: tools ask all brokers, and would list each group several times.
@@ -266,15 +449,26 @@ export function handleListGroups (exchange: Exchange, request: RequestOf<typeof 
     const byId = new Map(groups.map(group => [group.groupId, group]))
     return {
       // With this a client asks the broker again; what it has got so far it may show.
-      errorCode: replies.some(({ kind }) => kind === 'undeliverable') ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE,
+      errorCode: replies.some(({ kind }) => kind === 'undeliverable')
+        ? ErrorCode.COORDINATOR_NOT_AVAILABLE
+        : ErrorCode.NONE,
       groups: [...byId.values()].sort((a, b) => a.groupId < b.groupId ? -1 : 1)
-        .map(({ groupId, protocolType, state, type }) => ({ groupId, protocolType, groupState: state, groupType: type }))
+        .map(({ groupId, protocolType, state, type }) => ({
+          groupId,
+          protocolType,
+          groupState: state,
+          groupType: type
+        }))
     }
   })
   return true
 }
 
-export function handleDeleteGroups (exchange: Exchange, request: RequestOf<typeof deleteGroups>, context: RequestContext): boolean {
+export function handleDeleteGroups (
+  exchange: Exchange,
+  request: RequestOf<typeof deleteGroups>,
+  context: RequestContext
+): boolean {
   askGroups(exchange, context, {
     groups: [...new Set(request.groupNames)].map(groupId => ({ groupId })),
     question: groups => ({ kind: 'delete-groups', groupIds: groups.map(({ groupId }) => groupId) }),

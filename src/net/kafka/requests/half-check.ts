@@ -29,7 +29,12 @@ const waitMsMax = 300_000
 /** A partition that is told to answer does so at once; one that does not within this is gone. */
 const answerMsMax = 30_000
 
-interface Part { readonly answer: Writable<Answer>, readonly actor: ActorId, correlation: number, isOpen: boolean }
+interface Part {
+  readonly answer: Writable<Answer>
+  readonly actor: ActorId
+  correlation: number
+  isOpen: boolean
+}
 
 export function handleHalfCheck (exchange: Exchange, request: Request, context: RequestContext): boolean {
   new HalfCheckRequest(exchange, request, context).start()
@@ -82,7 +87,14 @@ class HalfCheckRequest implements Asker, TimeWaiter, Work {
         this.#open++
         part.isOpen = true
         // The answer may come before this returns.
-        part.correlation = this.#context.ask(this, i, part.actor, { kind: 'half-poll', group: this.#request.groupId, limit }, 0, waitMs + answerMsMax)
+        part.correlation = this.#context.ask(
+          this,
+          i,
+          part.actor,
+          { kind: 'half-poll', group: this.#request.groupId, limit },
+          0,
+          waitMs + answerMsMax
+        )
       }
     }
     this.#settle()
@@ -109,7 +121,14 @@ class HalfCheckRequest implements Asker, TimeWaiter, Work {
     this.#isEnded = true
     if (this.#timer !== undefined) this.#context.cancelTimer(this.#timer)
     for (const { isOpen, actor, correlation } of this.#parts) {
-      if (isOpen && correlation !== 0) this.#context.tell<HalfPollEnd>(actor, { kind: 'half-poll-end', group: this.#request.groupId, replyTo: this.#context.self, correlation })
+      if (isOpen && correlation !== 0) {
+        this.#context.tell<HalfPollEnd>(actor, {
+          kind: 'half-poll-end',
+          group: this.#request.groupId,
+          replyTo: this.#context.self,
+          correlation
+        })
+      }
     }
   }
 

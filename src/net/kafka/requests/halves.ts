@@ -12,18 +12,35 @@ import { askPending, pageMessagesMax, type Writable } from './delayed.ts'
 
 type StateAnswer = ResponseOf<typeof halfState>['topics'][number]['partitions'][number]
 
-export function handleHalfCommit (exchange: Exchange, { topics }: RequestOf<typeof halfCommit>, context: RequestContext): boolean {
+export function handleHalfCommit (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof halfCommit>,
+  context: RequestContext
+): boolean {
   return askPending('commit', exchange, topics, context)
 }
 
-export function handleHalfRollback (exchange: Exchange, { topics }: RequestOf<typeof halfRollback>, context: RequestContext): boolean {
+export function handleHalfRollback (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof halfRollback>,
+  context: RequestContext
+): boolean {
   return askPending('roll-back', exchange, topics, context)
 }
 
-export function handleHalfState (exchange: Exchange, { topics, inDoubtOnly, limit }: RequestOf<typeof halfState>, context: RequestContext): boolean {
+export function handleHalfState (
+  exchange: Exchange,
+  { topics, inDoubtOnly, limit }: RequestOf<typeof halfState>,
+  context: RequestContext
+): boolean {
   askPartitions(exchange, context, {
     topics,
-    question: ({ afterOffset }) => ({ kind: 'half-list', afterOffset, inDoubtOnly, limit: Math.min(Math.max(limit, 0), pageMessagesMax) }),
+    question: ({ afterOffset }) => ({
+      kind: 'half-list',
+      afterOffset,
+      inDoubtOnly,
+      limit: Math.min(Math.max(limit, 0), pageMessagesMax)
+    }),
     unanswered: ({ index }): Writable<StateAnswer> => ({ index, errorCode: ErrorCode.NONE }),
     answered: (reply, answer, done) => {
       const { errorCode, prepared, inDoubt, messages } = reply as HalfListed

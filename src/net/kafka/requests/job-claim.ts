@@ -32,7 +32,9 @@ export class JobClaim implements Asker, Work {
 
   answered (_part: number, reply: Reply): void {
     this.#exchange.work = undefined
-    if (reply.kind === 'undeliverable') return this.#exchange.answer({ errorCode: undeliverableCode(reply as Undeliverable) })
+    if (reply.kind === 'undeliverable') {
+      return this.#exchange.answer({ errorCode: undeliverableCode(reply as Undeliverable) })
+    }
     const { errorCode, jobs } = reply as JobsClaimed
     // The answer leaves later than the memory of the bodies is somebody else's.
     this.#exchange.answer({ errorCode, jobs: jobs.map(job => ({ ...job, body: job.body.slice() })) })

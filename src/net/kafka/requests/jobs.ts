@@ -1,7 +1,16 @@
 /** The job queue for clients of Kafka's protocol. Their requests go to the broker that leads `__jobs`; the topic is made when somebody asks for it first. */
 import type { Question } from '../../questions.ts'
 import {
-  isRepeatable, ownIdBytesMax, ttrMsMax, type FinishJob, type JobDone, type JobFound, type JobsKicked, type JobsPut, type JobState, type TubesListed
+  isRepeatable,
+  ownIdBytesMax,
+  ttrMsMax,
+  type FinishJob,
+  type JobDone,
+  type JobFound,
+  type JobsKicked,
+  type JobsPut,
+  type JobState,
+  type TubesListed
 } from '../../../actors/jobs/messages.ts'
 import { noActor, type TopicsCreated } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
@@ -34,16 +43,29 @@ const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
 const outcomes: ReadonlyArray<FinishJob['to'] | undefined> = ['deleted', 'ready', 'buried']
 const goesOn = 3
 
-export function handleJobPut (exchange: Exchange, { jobs }: RequestOf<typeof jobPut>, context: RequestContext): boolean {
-  const isSound = jobs.length <= jobsMax && jobs.every(({ tube, priority, delayMs, ttrMs, ownId }) =>
-    isTube(tube) && Buffer.byteLength(ownId) <= ownIdBytesMax && priority >= 0 && priority <= uint32Max && delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax)
+export function handleJobPut (
+  exchange: Exchange,
+  { jobs }: RequestOf<typeof jobPut>,
+  context: RequestContext
+): boolean {
+  const isSound = jobs.length <= jobsMax &&
+    jobs.every(({ tube, priority, delayMs, ttrMs, ownId }) =>
+      isTube(tube) && Buffer.byteLength(ownId) <= ownIdBytesMax && priority >= 0 && priority <= uint32Max &&
+      delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax
+    )
   if (!isSound) return refuse(exchange, ErrorCode.INVALID_REQUEST)
   const question: Question = { kind: 'put-jobs', jobs: jobs.map(job => ({ ...job, ttrMs: Math.max(1, job.ttrMs) })) }
   return askLeader<JobsPut>(exchange, context, question, ({ errorCode, ids, known }) => ({ errorCode, ids, known }))
 }
 
-export function handleJobReserve (exchange: Exchange, { tubes, id, limit, token, maxWaitMs, endsWait }: RequestOf<typeof jobReserve>, context: RequestContext): boolean {
-  if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTube)))) return refuse(exchange, ErrorCode.INVALID_REQUEST)
+export function handleJobReserve (
+  exchange: Exchange,
+  { tubes, id, limit, token, maxWaitMs, endsWait }: RequestOf<typeof jobReserve>,
+  context: RequestContext
+): boolean {
+  if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTube)))) {
+    return refuse(exchange, ErrorCode.INVALID_REQUEST)
+  }
   const target = leaderFor(exchange, context)
   if (target === undefined) return true
   const claim = new JobClaim(exchange, context, target, token)
@@ -58,54 +80,114 @@ export function handleJobReserve (exchange: Exchange, { tubes, id, limit, token,
   return true
 }
 
-export function handleJobFinish (exchange: Exchange, { jobs }: RequestOf<typeof jobFinish>, context: RequestContext): boolean {
-  const isSound = jobs.length <= jobsMax && jobs.every(({ to, delayMs, priority }) => (to === goesOn || outcomes[to] !== undefined) && delayMs >= 0 && priority >= -1 && priority <= uint32Max)
+export function handleJobFinish (
+  exchange: Exchange,
+  { jobs }: RequestOf<typeof jobFinish>,
+  context: RequestContext
+): boolean {
+  const isSound = jobs.length <= jobsMax &&
+    jobs.every(({ to, delayMs, priority }) =>
+      (to === goesOn || outcomes[to] !== undefined) && delayMs >= 0 && priority >= -1 && priority <= uint32Max
+    )
   if (!isSound) return refuse(exchange, ErrorCode.INVALID_REQUEST)
   const target = leaderOf(context)
   // Without the topic there is no job either.
   if (target === undefined || target === noActor) return refuse(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  askSeveral(exchange, context, jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
-    target,
-    question: to === goesOn
-      ? { kind: 'extend-job', id, token }
-      : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone }
-  })), deadlineMs, replies => ({
-    errorCode: ErrorCode.NONE,
-    jobs: replies.map(reply => {
-      if (reply.kind === 'undeliverable') return { errorCode: undeliverableCode(reply as Undeliverable), isDone: false }
-      const { errorCode, isDone, isRepeated } = reply as JobDone
-      return { errorCode, isDone, isRepeated }
+  askSeveral(
+    exchange,
+    context,
+    jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
+      target,
+      question: to === goesOn
+        ? { kind: 'extend-job', id, token }
+        : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone }
+    })),
+    deadlineMs,
+    replies => ({
+      errorCode: ErrorCode.NONE,
+      jobs: replies.map(reply => {
+        if (reply.kind === 'undeliverable') {
+          return { errorCode: undeliverableCode(reply as Undeliverable), isDone: false }
+        }
+        const { errorCode, isDone, isRepeated } = reply as JobDone
+        return { errorCode, isDone, isRepeated }
+      })
     })
-  }))
+  )
   return true
 }
 
-export function handleJobFind (exchange: Exchange, { id, tube, state, withBody, limit }: RequestOf<typeof jobFind>, context: RequestContext): boolean {
+export function handleJobFind (
+  exchange: Exchange,
+  { id, tube, state, withBody, limit }: RequestOf<typeof jobFind>,
+  context: RequestContext
+): boolean {
   const wanted = states[state]
   if (wanted === undefined || (id === 0 && !isTube(tube))) return refuse(exchange, ErrorCode.INVALID_REQUEST)
-  return askLeader<JobFound>(exchange, context, { kind: 'find-job', id, tube, state: wanted, limit: Math.max(1, limit), withBody }, ({ errorCode, jobs }) => ({
-    errorCode, jobs: jobs.map(job => ({ ...owned(job), state: states.indexOf(job.state) }))
+  return askLeader<JobFound>(exchange, context, {
+    kind: 'find-job',
+    id,
+    tube,
+    state: wanted,
+    limit: Math.max(1, limit),
+    withBody
+  }, ({ errorCode, jobs }) => ({
+    errorCode,
+    jobs: jobs.map(job => ({ ...owned(job), state: states.indexOf(job.state) }))
   }))
 }
 
-export function handleJobTubes (exchange: Exchange, { tube, kick, pauseMs, limit }: RequestOf<typeof jobTubes>, context: RequestContext): boolean {
+export function handleJobTubes (
+  exchange: Exchange,
+  { tube, kick, pauseMs, limit }: RequestOf<typeof jobTubes>,
+  context: RequestContext
+): boolean {
   const lists = kick <= 0 && pauseMs < 0
   if ((tube !== '' || !lists) && !isTube(tube)) return refuse(exchange, ErrorCode.INVALID_REQUEST)
-  if (lists) return askLeader<TubesListed>(exchange, context, { kind: 'list-tubes', tube, limit: Math.min(tubesMax, Math.max(0, limit)) }, ({ errorCode, tubes, omitted }) => ({ errorCode, tubes, omitted }))
-  if (kick > 0) return askLeader<JobsKicked>(exchange, context, { kind: 'kick-jobs', tube, limit: kick }, ({ errorCode, count }) => ({ errorCode, kicked: count }))
+  if (lists) {
+    return askLeader<TubesListed>(exchange, context, {
+      kind: 'list-tubes',
+      tube,
+      limit: Math.min(tubesMax, Math.max(0, limit))
+    }, ({ errorCode, tubes, omitted }) => ({ errorCode, tubes, omitted }))
+  }
+  if (kick > 0) {
+    return askLeader<JobsKicked>(
+      exchange,
+      context,
+      { kind: 'kick-jobs', tube, limit: kick },
+      ({ errorCode, count }) => ({ errorCode, kicked: count })
+    )
+  }
   return askLeader<JobDone>(exchange, context, { kind: 'pause-tube', tube, pauseMs }, ({ errorCode, isDone }) => ({
     errorCode: errorCode === ErrorCode.NONE && !isDone ? ErrorCode.RESOURCE_NOT_FOUND : errorCode
   }))
 }
 
-function askLeader<R extends Reply> (exchange: Exchange, context: RequestContext, question: Question, succeeded: (reply: R) => unknown): boolean {
+function askLeader<R extends Reply> (
+  exchange: Exchange,
+  context: RequestContext,
+  question: Question,
+  succeeded: (reply: R) => unknown
+): boolean {
   const target = leaderFor(exchange, context)
-  if (target !== undefined) askOne(exchange, context, target, question, deadlineMs, errorCode => ({ errorCode: isRepeatable(question) ? errorCode : unknown(errorCode) }), succeeded)
+  if (target !== undefined) {
+    askOne(
+      exchange,
+      context,
+      target,
+      question,
+      deadlineMs,
+      errorCode => ({ errorCode: isRepeatable(question) ? errorCode : unknown(errorCode) }),
+      succeeded
+    )
+  }
   return true
 }
 
 /** What was asked for may have been done before the leader ended. By its usual error clients would take it for refused, and ask again. */
-const unknown = (errorCode: number): number => errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : errorCode
+const unknown = (errorCode: number): number =>
+  errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : errorCode
 
 /** Returns whom to ask. Undefined: the client has its answer, or gets it when there is a topic. */
 function leaderFor (exchange: Exchange, context: RequestContext): ActorId | undefined {
@@ -126,9 +208,17 @@ function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
 
 /** Clients ask again when it has a leader. */
 function makeTopic (exchange: Exchange, context: RequestContext): void {
-  askController(exchange, context, { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs }, controllerDeadlineMs(makeTopicMs),
+  askController(
+    exchange,
+    context,
+    { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs },
+    controllerDeadlineMs(makeTopicMs),
     (errorCode, errorMessage) => ({ errorCode, errorMessage }),
-    ({ results: [result] }: TopicsCreated) => ({ errorCode: result!.errorCode === ErrorCode.NONE ? ErrorCode.LEADER_NOT_AVAILABLE : result!.errorCode, errorMessage: result!.errorMessage }))
+    ({ results: [result] }: TopicsCreated) => ({
+      errorCode: result!.errorCode === ErrorCode.NONE ? ErrorCode.LEADER_NOT_AVAILABLE : result!.errorCode,
+      errorMessage: result!.errorMessage
+    })
+  )
 }
 
 function refuse (exchange: Exchange, errorCode: ErrorCode): true {

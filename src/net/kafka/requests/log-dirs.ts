@@ -8,7 +8,11 @@ import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 
-export function handleDescribeLogDirs (exchange: Exchange, request: RequestOf<typeof describeLogDirs>, context: RequestContext): boolean {
+export function handleDescribeLogDirs (
+  exchange: Exchange,
+  request: RequestOf<typeof describeLogDirs>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof describeLogDirs>
   // Tools ask all brokers and add up what they say: a thread holds nothing that its broker does not tell.
   if (exchange.session.thread !== undefined) {
@@ -16,10 +20,15 @@ export function handleDescribeLogDirs (exchange: Exchange, request: RequestOf<ty
     return true
   }
   const { metadata, options } = context
-  const asked = request.topics ?? Array.from(metadata.topics(), ({ name, partitions }) => ({ name, partitions: [...partitions.keys()] }))
-  const isHere = (name: string, index: number): boolean => (metadata.byName(name)?.partitions[index]?.actor ?? noActor) !== noActor
+  const asked = request.topics ??
+    Array.from(metadata.topics(), ({ name, partitions }) => ({ name, partitions: [...partitions.keys()] }))
+  const isHere = (name: string, index: number): boolean =>
+    (metadata.byName(name)?.partitions[index]?.actor ?? noActor) !== noActor
   askPartitions(exchange, context, {
-    topics: asked.map(({ name, partitions }) => ({ name, partitions: partitions.filter(index => isHere(name, index)).map(index => ({ index })) })),
+    topics: asked.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.filter(index => isHere(name, index)).map(index => ({ index }))
+    })),
     question: () => ({ kind: 'describe-log' }),
     unanswered: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
     answered: (reply, answer, done) => {
@@ -32,7 +41,10 @@ export function handleDescribeLogDirs (exchange: Exchange, request: RequestOf<ty
       results: [{
         errorCode: ErrorCode.NONE,
         logDir: options.brokerSettings.get('log.dirs')?.value ?? '',
-        topics: topics.map(({ name, partitions }) => ({ name, partitions: partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE) }))
+        topics: topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+        }))
           .filter(({ partitions }) => partitions.length > 0)
       }]
     })

@@ -33,26 +33,50 @@ export function handleMetadata (exchange: Exchange, asked: MetadataRequest, cont
   const missing = namesToCreate(request, context)
   if (missing.length === 0) {
     const response = describe(request, context)
-    if (response.topics.reduce((sum, topic) => sum + topic.partitions.length, 0) > largePartitions) exchange.session.holdForLargeAnswer()
+    if (response.topics.reduce((sum, topic) => sum + topic.partitions.length, 0) > largePartitions) {
+      exchange.session.holdForLargeAnswer()
+    }
     exchange.answer(response)
     return true
   }
-  askController(exchange, context, {
-    kind: 'create-topics', topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: topicDefaults(context) })), validateOnly: false, timeoutMs: autoCreateMs
-  }, autoCreateMs * 2, () => describe(request, context), (reply: TopicsCreated) => {
-    // The controller may have refused one of the names; the others are in the image by now.
-    const refused = new Map(reply.results.filter(result => result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS)
-      .map(result => [result.name, result.errorCode]))
-    const response = describe(request, context)
-    return { ...response, topics: response.topics.map(topic => refused.has(topic.name ?? '') ? { ...topic, errorCode: refused.get(topic.name!)! } : topic) }
-  })
+  askController(
+    exchange,
+    context,
+    {
+      kind: 'create-topics',
+      topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: topicDefaults(context) })),
+      validateOnly: false,
+      timeoutMs: autoCreateMs
+    },
+    autoCreateMs * 2,
+    () => describe(request, context),
+    (reply: TopicsCreated) => {
+      // The controller may have refused one of the names; the others are in the image by now.
+      const refused = new Map(
+        reply.results.filter(result =>
+          result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
+        )
+          .map(result => [result.name, result.errorCode])
+      )
+      const response = describe(request, context)
+      return {
+        ...response,
+        topics: response.topics.map(topic =>
+          refused.has(topic.name ?? '') ? { ...topic, errorCode: refused.get(topic.name!)! } : topic
+        )
+      }
+    }
+  )
   return true
 }
 
 function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, context: RequestContext): string[] {
-  if (topics === null || !allowAutoTopicCreation || !context.options.autoCreateTopics || !context.metadata.ready) return []
+  if (topics === null || !allowAutoTopicCreation || !context.options.autoCreateTopics || !context.metadata.ready) {
+    return []
+  }
   const mayBeMade = (name: string | null): name is string =>
-    name !== null && context.metadata.byName(name) === undefined && topicNameProblem(name) === undefined && internalTopic(name) === undefined
+    name !== null && context.metadata.byName(name) === undefined && topicNameProblem(name) === undefined &&
+    internalTopic(name) === undefined
   return [...new Set(topics.map(({ name }) => name).filter(mayBeMade))]
 }
 
@@ -61,15 +85,24 @@ function describe (request: MetadataRequest, context: RequestContext): MetadataR
   const { threads } = context.options
   const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotAsked
   const described = topics === null
-    ? [...context.metadata.topics()].map(topic => ({ ...describeTopic(topic, context, threads), topicAuthorizedOperations }))
-    : distinctBy(topics, ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`).map(({ name, topicId }) => {
-      const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
-      if (image !== undefined) return { ...describeTopic(image, context, threads), topicAuthorizedOperations }
-      const errorCode = name === null
-        ? ErrorCode.UNKNOWN_TOPIC_ID
-        : topicNameProblem(name) !== undefined ? ErrorCode.INVALID_TOPIC_EXCEPTION : context.metadata.ready ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.LEADER_NOT_AVAILABLE
-      return { errorCode, name, topicId, partitions: [] }
-    })
+    ? [...context.metadata.topics()].map(topic => ({
+      ...describeTopic(topic, context, threads),
+      topicAuthorizedOperations
+    }))
+    : distinctBy(topics, ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`).map(
+      ({ name, topicId }) => {
+        const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
+        if (image !== undefined) return { ...describeTopic(image, context, threads), topicAuthorizedOperations }
+        const errorCode = name === null
+          ? ErrorCode.UNKNOWN_TOPIC_ID
+          : topicNameProblem(name) !== undefined
+          ? ErrorCode.INVALID_TOPIC_EXCEPTION
+          : context.metadata.ready
+          ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+          : ErrorCode.LEADER_NOT_AVAILABLE
+        return { errorCode, name, topicId, partitions: [] }
+      }
+    )
   return {
     brokers: [...liveBrokers(context), ...threads?.nodes(context.metadata) ?? []],
     clusterId: context.options.broker.clusterId,
@@ -83,11 +116,18 @@ function describe (request: MetadataRequest, context: RequestContext): MetadataR
 function describeTopic (topic: TopicImage, context: RequestContext, threads?: ThreadAddresses): MetadataTopic {
   const { name, id } = topic
   const internal = isInternal(topic)
-  const partitions = topic.partitions.map((partition, index) => describePartition(partition, index, context, internal ? undefined : threads))
+  const partitions = topic.partitions.map((partition, index) =>
+    describePartition(partition, index, context, internal ? undefined : threads)
+  )
   return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions }
 }
 
-function describePartition (partition: PartitionImage, index: number, { metadata }: RequestContext, threads: ThreadAddresses | undefined): MetadataTopic['partitions'][number] {
+function describePartition (
+  partition: PartitionImage,
+  index: number,
+  { metadata }: RequestContext,
+  threads: ThreadAddresses | undefined
+): MetadataTopic['partitions'][number] {
   const { term, leader, replicas, isr, adding, removing, offline } = partition
   // A leader on a broker that is fenced cannot be reached: clients wait for the next one.
   const isLed = metadata.broker(leader)?.fenced === false
@@ -97,15 +137,23 @@ function describePartition (partition: PartitionImage, index: number, { metadata
     leaderId: isLed ? threads?.leaderOf(partition, metadata) ?? leader : -1,
     leaderEpoch: term === 0 ? -1 : term,
     // While replicas come and go, both are replicas.
-    replicaNodes: adding.length + removing.length === 0 ? replicas : [...new Set([...replicas, ...adding, ...removing])],
+    replicaNodes: adding.length + removing.length === 0
+      ? replicas
+      : [...new Set([...replicas, ...adding, ...removing])],
     isrNodes: isr,
     offlineReplicas: offline
   }
 }
 
-export function handleDescribeTopicPartitions (exchange: Exchange, request: PagedRequest, context: RequestContext): boolean {
+export function handleDescribeTopicPartitions (
+  exchange: Exchange,
+  request: PagedRequest,
+  context: RequestContext
+): boolean {
   const { topics, cursor, responsePartitionLimit } = request
-  const names = (topics.length > 0 ? [...new Set(topics.map(topic => topic.name))] : [...context.metadata.topics()].map(topic => topic.name)).toSorted()
+  const names = (topics.length > 0
+    ? [...new Set(topics.map(topic => topic.name))]
+    : [...context.metadata.topics()].map(topic => topic.name)).toSorted()
   const described: Array<PagedResponse['topics'][number]> = []
   let nextCursor: PagedResponse['nextCursor'] = null
   let room = Math.min(Math.max(1, responsePartitionLimit), 2000)
@@ -117,7 +165,13 @@ export function handleDescribeTopicPartitions (exchange: Exchange, request: Page
     }
     const image = context.metadata.byName(name)
     if (image === undefined) {
-      described.push({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, name, topicId: zeroUuid, partitions: [], topicAuthorizedOperations: topicOperations })
+      described.push({
+        errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        name,
+        topicId: zeroUuid,
+        partitions: [],
+        topicAuthorizedOperations: topicOperations
+      })
       continue
     }
     const start = cursor !== null && name === cursor.topicName ? Math.max(0, cursor.partitionIndex) : 0

@@ -14,7 +14,14 @@ interface AskedTopic {
   readonly name: string
   /** Left out in versions that name topics only. */
   readonly topicId?: string
-  readonly partitions: ReadonlyArray<{ readonly index: number, readonly committedOffset: number, readonly committedLeaderEpoch: number, readonly committedMetadata: string | null }>
+  readonly partitions: ReadonlyArray<
+    {
+      readonly index: number
+      readonly committedOffset: number
+      readonly committedLeaderEpoch: number
+      readonly committedMetadata: string | null
+    }
+  >
 }
 
 interface AnsweredTopics {
@@ -25,13 +32,17 @@ export interface OffsetsToCommit {
   /** For the coordinator. */
   readonly topics: Topics
   /** @param codeOf  the coordinator's answer for each of its partitions, in order */
-  respond (codeOf: (part: number) => number): AnsweredTopics
+  respond(codeOf: (part: number) => number): AnsweredTopics
   /** A topic was deleted meanwhile, and takes its offsets with it. The client may have read a new one of that name. */
-  isLost (): boolean
+  isLost(): boolean
 }
 
 /** Topics and partitions that do not exist are answered here; the coordinator gets the rest. @param unknown  the error for a topic that does not exist */
-export function offsetsToCommit (asked: readonly AskedTopic[], unknown: number, { metadata }: RequestContext): OffsetsToCommit {
+export function offsetsToCommit (
+  asked: readonly AskedTopic[],
+  unknown: number,
+  { metadata }: RequestContext
+): OffsetsToCommit {
   const open: Array<{ errorCode: number }> = []
   const topics: Array<Topics[number]> = []
   const response = {
@@ -42,7 +53,12 @@ export function offsetsToCommit (asked: readonly AskedTopic[], unknown: number, 
         const row = { index, errorCode: image === undefined ? unknown : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION as number }
         if (image?.partitions[index] !== undefined) {
           open.push(row)
-          known.push({ partition: index, offset: committedOffset, leaderEpoch: committedLeaderEpoch, metadata: committedMetadata })
+          known.push({
+            partition: index,
+            offset: committedOffset,
+            leaderEpoch: committedLeaderEpoch,
+            metadata: committedMetadata
+          })
         }
         return row
       })

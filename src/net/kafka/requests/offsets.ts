@@ -1,5 +1,11 @@
 /** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: what partitions say of their offsets and of who wrote them. */
-import { type EpochEnded, type ListedOffset, offsetQuery, type ProducersDescribed, type RecordsDeleted } from '../../../actors/partition/messages.ts'
+import {
+  type EpochEnded,
+  type ListedOffset,
+  offsetQuery,
+  type ProducersDescribed,
+  type RecordsDeleted
+} from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { deleteRecords } from '../../../protocol/apis/delete-records.ts'
@@ -12,26 +18,51 @@ import { askPartitions } from './ask-partitions.ts'
 
 /** The first version that has each question other than a moment, by its number; -6 asks which records are still to be tiered: none ever. */
 const firstVersion: Readonly<Record<number, number>> = {
-  [offsetQuery.latest]: 0, [offsetQuery.earliest]: 0, [offsetQuery.maxTimestamp]: 7, [offsetQuery.earliestLocal]: 8, [offsetQuery.latestTiered]: 9, [-6]: 11
+  [offsetQuery.latest]: 0,
+  [offsetQuery.earliest]: 0,
+  [offsetQuery.maxTimestamp]: 7,
+  [offsetQuery.earliestLocal]: 8,
+  [offsetQuery.latestTiered]: 9,
+  [-6]: 11
 }
 
 /** Questions of which the answer is 0 where no record has ever been. */
 const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest, offsetQuery.earliestLocal]
 
 /** The offset of a point in time, of the start or of the end of each partition. */
-export function handleListOffsets (exchange: Exchange, { topics, isolationLevel }: RequestOf<typeof listOffsets>, context: RequestContext): boolean {
+export function handleListOffsets (
+  exchange: Exchange,
+  { topics, isolationLevel }: RequestOf<typeof listOffsets>,
+  context: RequestContext
+): boolean {
   askPartitions(exchange, context, {
     topics,
-    problem: ({ timestamp }) => timestamp >= 0 || exchange.version >= (firstVersion[timestamp] ?? Infinity) ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
+    problem: ({ timestamp }) =>
+      timestamp >= 0 || exchange.version >= (firstVersion[timestamp] ?? Infinity)
+        ? ErrorCode.NONE
+        : ErrorCode.UNSUPPORTED_VERSION,
     question: ({ timestamp, currentLeaderEpoch }) => ({
-      kind: 'list-offset', timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp, leaderEpoch: currentLeaderEpoch, committedOnly: isolationLevel === 1
+      kind: 'list-offset',
+      timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp,
+      leaderEpoch: currentLeaderEpoch,
+      committedOnly: isolationLevel === 1
     }),
-    unanswered: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, timestamp: -1, offset: -1, leaderEpoch: -1 }),
-    ofEmpty: ({ timestamp }, answer) => { if (boundaries.includes(timestamp)) answer.offset = 0 },
+    unanswered: ({ index }) => ({
+      index,
+      errorCode: ErrorCode.NONE as number,
+      timestamp: -1,
+      offset: -1,
+      leaderEpoch: -1
+    }),
+    ofEmpty: ({ timestamp }, answer) => {
+      if (boundaries.includes(timestamp)) answer.offset = 0
+    },
     answered: (reply, answer, done) => {
       const { errorCode, offset, leaderEpoch, plan } = reply as ListedOffset
       // Clients of earlier versions do not know the error, and would give up. Both mean: ask again.
-      answer.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5 ? ErrorCode.LEADER_NOT_AVAILABLE : errorCode
+      answer.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
+        ? ErrorCode.LEADER_NOT_AVAILABLE
+        : errorCode
       answer.leaderEpoch = leaderEpoch
       answer.offset = offset
       if (plan === null) return done()
@@ -50,7 +81,11 @@ export function handleListOffsets (exchange: Exchange, { topics, isolationLevel 
 }
 
 /** Where a leader epoch ended, by which a consumer finds out whether what it read was undone. */
-export function handleOffsetForLeaderEpoch (exchange: Exchange, { topics }: RequestOf<typeof offsetForLeaderEpoch>, context: RequestContext): boolean {
+export function handleOffsetForLeaderEpoch (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof offsetForLeaderEpoch>,
+  context: RequestContext
+): boolean {
   askPartitions(exchange, context, {
     topics,
     question: ({ leaderEpoch, currentLeaderEpoch }) => ({ kind: 'epoch-end', leaderEpoch, currentLeaderEpoch }),
@@ -65,18 +100,33 @@ export function handleOffsetForLeaderEpoch (exchange: Exchange, { topics }: Requ
 }
 
 /** The idempotent producers that each partition remembers, and what they have open. */
-export function handleDescribeProducers (exchange: Exchange, request: RequestOf<typeof describeProducers>, context: RequestContext): boolean {
+export function handleDescribeProducers (
+  exchange: Exchange,
+  request: RequestOf<typeof describeProducers>,
+  context: RequestContext
+): boolean {
   type Answer = ResponseOf<typeof describeProducers>['topics'][number]['partitions'][number]
   askPartitions(exchange, context, {
-    topics: request.topics.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes.map(index => ({ index })) })),
+    topics: request.topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map(index => ({ index }))
+    })),
     question: () => ({ kind: 'describe-producers' }),
-    unanswered: ({ index }): { -readonly [K in keyof Answer]: Answer[K] } => ({ index, errorCode: ErrorCode.NONE, activeProducers: [] }),
+    unanswered: ({ index }): { -readonly [K in keyof Answer]: Answer[K] } => ({
+      index,
+      errorCode: ErrorCode.NONE,
+      activeProducers: []
+    }),
     // Kafka's tool looks for hanging transactions in all topics.
     ofEmpty: () => {},
     answered: (reply, answer, done) => {
       const { errorCode, producers } = reply as ProducersDescribed
       answer.errorCode = errorCode
-      answer.activeProducers = producers.map(({ transactionStart, coordinatorTerm, ...producer }) => ({ ...producer, coordinatorEpoch: coordinatorTerm, currentTxnStartOffset: transactionStart }))
+      answer.activeProducers = producers.map(({ transactionStart, coordinatorTerm, ...producer }) => ({
+        ...producer,
+        coordinatorEpoch: coordinatorTerm,
+        currentTxnStartOffset: transactionStart
+      }))
       done()
     }
   })
@@ -84,7 +134,11 @@ export function handleDescribeProducers (exchange: Exchange, request: RequestOf<
 }
 
 /** Gives up what lies below an offset. */
-export function handleDeleteRecords (exchange: Exchange, { topics }: RequestOf<typeof deleteRecords>, context: RequestContext): boolean {
+export function handleDeleteRecords (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof deleteRecords>,
+  context: RequestContext
+): boolean {
   askPartitions(exchange, context, {
     topics,
     question: ({ offset }) => ({ kind: 'delete-records', offset }),

@@ -18,20 +18,31 @@ import { handleProduce } from './produce.ts'
 const deadlineMs = 15_000
 const allSlots = Array.from({ length: slotCount }, (_, slot) => slot)
 
-const partitionsOf = ({ slots: table }: TopicImage, slots: readonly number[]): number[] => slots.map(slot => slotPartition(table, slot))
+const partitionsOf = ({ slots: table }: TopicImage, slots: readonly number[]): number[] =>
+  slots.map(slot => slotPartition(table, slot))
 
-export function handleOrderedSlots (exchange: Exchange, { name, topicId, slots }: RequestOf<typeof orderedSlots>, context: RequestContext): boolean {
+export function handleOrderedSlots (
+  exchange: Exchange,
+  { name, topicId, slots }: RequestOf<typeof orderedSlots>,
+  context: RequestContext
+): boolean {
   const topic = context.metadata.find(name, topicId)
   if (topic === undefined || isInternal(topic)) exchange.answer({ errorCode: noPartition(topic, name === '') })
-  else if (slots.length > slotCount || slots.some(slot => slot < 0 || slot >= slotCount)) exchange.answer({ errorCode: ErrorCode.INVALID_REQUEST })
-  else {
+  else if (slots.length > slotCount || slots.some(slot => slot < 0 || slot >= slotCount)) {
+    exchange.answer({ errorCode: ErrorCode.INVALID_REQUEST })
+  } else {
     const partitions = partitionsOf(topic, slots.length === 0 ? allSlots : slots)
     // A slot never changes its partition: what this thread has heard is right, however old.
     if (slots.length === 0 || !partitions.includes(-1)) exchange.answer({ errorCode: ErrorCode.NONE, partitions })
     else {
-      askController<SlotsAssigned, object>(exchange, context, { kind: 'assign-slots', topicId: topic.id, slots }, deadlineMs,
+      askController<SlotsAssigned, object>(
+        exchange,
+        context,
+        { kind: 'assign-slots', topicId: topic.id, slots },
+        deadlineMs,
         (errorCode, errorMessage) => told({ errorCode, errorMessage, partitions: [] }, context),
-        ({ errorCode, errorMessage, partitions }) => told({ errorCode, errorMessage, partitions }, context))
+        ({ errorCode, errorMessage, partitions }) => told({ errorCode, errorMessage, partitions }, context)
+      )
     }
   }
   return true
@@ -42,31 +53,65 @@ function told (answer: ResponseOf<typeof orderedSlots>, context: RequestContext)
   return answer
 }
 
-export function handleOrderedProduce (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof orderedProduce>, context: RequestContext): boolean {
+export function handleOrderedProduce (
+  exchange: Exchange,
+  { timeoutMs, topics }: RequestOf<typeof orderedProduce>,
+  context: RequestContext
+): boolean {
   const routed = topics.map(({ name, topicId, groups }) => {
     const topic = context.metadata.find(name, topicId)
     const slots = groups.map(({ messageGroup }) => slotOf(messageGroup))
-    return { name, topicId, topic, slots, partitions: topic === undefined ? slots.map(() => -1) : partitionsOf(topic, slots) }
+    return {
+      name,
+      topicId,
+      topic,
+      slots,
+      partitions: topic === undefined ? slots.map(() => -1) : partitionsOf(topic, slots)
+    }
   })
   const questions = routed.flatMap(({ topic, slots, partitions }): Question[] =>
-    topic === undefined || isInternal(topic) || !partitions.includes(-1) ? [] : [{ kind: 'assign-slots', topicId: topic.id, slots }])
+    topic === undefined || isInternal(topic) || !partitions.includes(-1)
+      ? []
+      : [{ kind: 'assign-slots', topicId: topic.id, slots }]
+  )
   if (questions.length === 0) {
     return handleProduce(exchange, {
       transactionalId: null,
       countsDuplicates: false,
       acks: -1,
       timeoutMs,
-      topics: routed.map(({ name, topicId, partitions }, i) => ({ name, topicId, partitions: partitions.map((index, j) => ({ index, records: topics[i]!.groups[j]!.records })) }))
+      topics: routed.map(({ name, topicId, partitions }, i) => ({
+        name,
+        topicId,
+        partitions: partitions.map((index, j) => ({ index, records: topics[i]!.groups[j]!.records }))
+      }))
     }, context)
   }
   // The batches are gone with this turn: the client sends them again.
-  askSeveral(exchange, context, questions.map(question => ({ target: context.controller, question })), deadlineMs, replies => {
-    const refusal = replies.map(reply => reply as Partial<SlotsAssigned>).find(({ errorCode }) => errorCode !== ErrorCode.NONE)
-    if (refusal !== undefined) context.count(metrics.orderedRoutingFailures, 1)
-    const problem = refusal === undefined
-      ? { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, errorMessage: 'the message group has a partition only now: send it again' }
-      : { errorCode: refusal.errorCode ?? ErrorCode.NOT_CONTROLLER, errorMessage: refusal.errorMessage ?? null }
-    return { topics: routed.map(({ name, topicId, partitions }) => ({ name, topicId, partitions: partitions.map(index => ({ index, baseOffset: -1, ...problem })) })) }
-  })
+  askSeveral(
+    exchange,
+    context,
+    questions.map(question => ({ target: context.controller, question })),
+    deadlineMs,
+    replies => {
+      const refusal = replies.map(reply => reply as Partial<SlotsAssigned>).find(({ errorCode }) =>
+        errorCode !== ErrorCode.NONE
+      )
+      if (refusal !== undefined) context.count(metrics.orderedRoutingFailures, 1)
+      const problem = refusal === undefined
+        ? {
+          errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+          errorMessage: 'the message group has a partition only now: send it again'
+        }
+        : { errorCode: refusal.errorCode ?? ErrorCode.NOT_CONTROLLER, errorMessage: refusal.errorMessage ?? null }
+      return {
+        topics: routed.map(({ name, topicId, partitions }) => ({
+          name,
+          topicId,
+          partitions: partitions.map(index => ({ index, baseOffset: -1, ...problem }))
+        }))
+      }
+    }
+  )
   return true
 }

@@ -25,7 +25,11 @@ type TopicRequest = Request['topics'][number]
 type Result = { -readonly [K in keyof PartitionResponse]: PartitionResponse[K] } & { badRecord?: number }
 /** What headers make of messages. */
 type HeaderUse = Required<Pick<Append, 'delays' | 'prepares'>>
-interface TopicResult { readonly name: string, readonly topicId: string, readonly partitions: readonly Result[] }
+interface TopicResult {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: readonly Result[]
+}
 
 const ordinary: HeaderUse = { delays: false, prepares: false }
 const delayed: HeaderUse = { delays: true, prepares: false }
@@ -37,7 +41,9 @@ const joiningVersion = 12
 /** What a client of this version knows for an error that only transactions have. */
 function errorFor (version: number, errorCode: number): number {
   if (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < 11) return ErrorCode.INVALID_TXN_STATE
-  return errorCode === ErrorCode.CONCURRENT_TRANSACTIONS && version < joiningVersion ? ErrorCode.NOT_ENOUGH_REPLICAS : errorCode
+  return errorCode === ErrorCode.CONCURRENT_TRANSACTIONS && version < joiningVersion
+    ? ErrorCode.NOT_ENOUGH_REPLICAS
+    : errorCode
 }
 
 /** A client that names no timeout, or a silly one, waits at most this long. */
@@ -49,13 +55,35 @@ export function handleProduce (exchange: Exchange, request: Request, context: Re
 }
 
 /** As {@link handleProduce}: all replicas must have the batch, and headers delay its messages in any topic. */
-export function handleDelayedProduce (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof delayedProduce>, context: RequestContext): boolean {
-  return start(new ProduceRequest(exchange, { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false }, context, delayed))
+export function handleDelayedProduce (
+  exchange: Exchange,
+  { timeoutMs, topics }: RequestOf<typeof delayedProduce>,
+  context: RequestContext
+): boolean {
+  return start(
+    new ProduceRequest(
+      exchange,
+      { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false },
+      context,
+      delayed
+    )
+  )
 }
 
 /** As {@link handleDelayedProduce}, for half messages. */
-export function handleHalfPrepare (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof halfPrepare>, context: RequestContext): boolean {
-  return start(new ProduceRequest(exchange, { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false }, context, prepared))
+export function handleHalfPrepare (
+  exchange: Exchange,
+  { timeoutMs, topics }: RequestOf<typeof halfPrepare>,
+  context: RequestContext
+): boolean {
+  return start(
+    new ProduceRequest(
+      exchange,
+      { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false },
+      context,
+      prepared
+    )
+  )
 }
 
 function start (produce: ProduceRequest): boolean {
@@ -72,7 +100,14 @@ function unansweredTopic ({ name, topicId, partitions }: TopicRequest): TopicRes
 }
 
 function unanswered ({ index }: TopicRequest['partitions'][number]): Result {
-  return { index, errorCode: ErrorCode.NONE, errorMessage: null, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 }
+  return {
+    index,
+    errorCode: ErrorCode.NONE,
+    errorMessage: null,
+    baseOffset: -1,
+    logAppendTimeMs: -1,
+    logStartOffset: -1
+  }
 }
 
 /** The codec in which the topic's batches are stored; undefined: in that of their producers. Delayed messages are read again when they are due, so they stay as they are. */
@@ -115,14 +150,17 @@ class ProduceRequest implements Asker {
       const topic = topics[0]!
       const { index, records } = topic.partitions[0]!
       const target = openPartition(context.metadata.find(topic.name, topic.topicId), index)
-      return target === undefined || target.actor === noActor || records === null || context.admit(target.actor, records.length, this.#exchange.session)
+      return target === undefined || target.actor === noActor || records === null ||
+        context.admit(target.actor, records.length, this.#exchange.session)
     }
     const wanted: CreditWanted[] = []
     for (const topic of topics) {
       const image = context.metadata.find(topic.name, topic.topicId)
       for (const { index, records } of topic.partitions) {
         const target = openPartition(image, index)
-        if (target !== undefined && target.actor !== noActor && records !== null) wanted.push({ target: target.actor, bytes: records.length })
+        if (target !== undefined && target.actor !== noActor && records !== null) {
+          wanted.push({ target: target.actor, bytes: records.length })
+        }
       }
     }
     return context.admitAll(wanted, this.#exchange.session)
@@ -133,7 +171,9 @@ class ProduceRequest implements Asker {
     const deadlineMs = Math.min(timeoutMs > 0 ? timeoutMs : timeoutMsMax, timeoutMsMax)
     const { delays, prepares } = this.#use
     const isOwn = delays || prepares
-    const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel ? DelayProblem.featureLevel : DelayProblem.none
+    const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel
+      ? DelayProblem.featureLevel
+      : DelayProblem.none
     let refusal = problem === DelayProblem.none ? ErrorCode.NONE : delayErrorCode(problem)
     if (acks < -1 || acks > 1) refusal = ErrorCode.INVALID_REQUIRED_ACKS
     else if (!this.#exchange.api.serves(this.#exchange.version)) refusal = ErrorCode.UNSUPPORTED_VERSION
@@ -143,7 +183,9 @@ class ProduceRequest implements Asker {
       : { id: transactionalId, adds: this.#exchange.version >= joiningVersion }
     const { thread } = this.#exchange.session
     const topics = this.#topics = this.#request.topics.map(unansweredTopic)
-    const results = this.#results = topics.length === 1 ? topics[0]!.partitions : topics.flatMap(({ partitions }) => partitions)
+    const results = this.#results = topics.length === 1
+      ? topics[0]!.partitions
+      : topics.flatMap(({ partitions }) => partitions)
     let part = -1
     for (const topic of this.#request.topics) {
       const image = this.#context.metadata.find(topic.name, topic.topicId)
@@ -152,7 +194,9 @@ class ProduceRequest implements Asker {
         const result = results[++part]!
         const target = openPartition(image, index)
         if (target === undefined || target.actor === noActor) {
-          result.errorCode = target === undefined ? noPartition(image, isOwn ? topic.name === '' : this.#exchange.version >= 13) : ErrorCode.NOT_LEADER_OR_FOLLOWER
+          result.errorCode = target === undefined
+            ? noPartition(image, isOwn ? topic.name === '' : this.#exchange.version >= 13)
+            : ErrorCode.NOT_LEADER_OR_FOLLOWER
         } else if (records === null) {
           result.errorCode = ErrorCode.INVALID_RECORD
         } else if (refusal !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
@@ -161,8 +205,19 @@ class ProduceRequest implements Asker {
           if (problem !== DelayProblem.none) describeProblem(problem, -1, result)
         } else {
           this.#open++
-          const stored = compression === undefined ? records : this.#context.options.compress?.(records, compression) ?? records
-          const append = { kind: 'append' as const, replyTo: 0, correlation: 0, acks, records: stored, delays, prepares, transaction }
+          const stored = compression === undefined
+            ? records
+            : this.#context.options.compress?.(records, compression) ?? records
+          const append = {
+            kind: 'append' as const,
+            replyTo: 0,
+            correlation: 0,
+            acks,
+            records: stored,
+            delays,
+            prepares,
+            transaction
+          }
           this.#context.ask(this, part, target.actor, append, records.length, deadlineMs)
         }
       }
@@ -201,7 +256,9 @@ class ProduceRequest implements Asker {
       if (failed) this.#exchange.session.end('a batch without acknowledgement was refused')
       return
     }
-    this.#exchange.answer((failed && this.#exchange.session.takesHints ? this.#withHints() : { topics: this.#topics }) satisfies Response)
+    this.#exchange.answer(
+      (failed && this.#exchange.session.takesHints ? this.#withHints() : { topics: this.#topics }) satisfies Response
+    )
   }
 
   /** The answer with the leaders of partitions that are led elsewhere. */
@@ -211,7 +268,11 @@ class ProduceRequest implements Asker {
     const topics = this.#topics.map(topic => ({
       ...topic,
       partitions: topic.partitions.map(partition => ({
-        ...partition, currentLeader: hints.of(partition.errorCode, metadata.find(topic.name, topic.topicId)?.partitions[partition.index])
+        ...partition,
+        currentLeader: hints.of(
+          partition.errorCode,
+          metadata.find(topic.name, topic.topicId)?.partitions[partition.index]
+        )
       }))
     }))
     return { topics, nodeEndpoints: hints.endpoints }

@@ -12,7 +12,12 @@ import type { MetadataCache } from '../../metadata-cache.ts'
  *
  * @param spread  any number of the partition's own: replicas that serve as well as each other share the partitions
  */
-export function preferredReplica (partition: PartitionImage, rack: string, spread: number, metadata: MetadataCache): NodeId {
+export function preferredReplica (
+  partition: PartitionImage,
+  rack: string,
+  spread: number,
+  metadata: MetadataCache
+): NodeId {
   const { self } = metadata.cluster
   if (partition.leader !== self || metadata.broker(self)?.rack === rack) return noNode
   const near = partition.isr.filter(nodeId => {

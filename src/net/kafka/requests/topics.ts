@@ -1,5 +1,12 @@
 /** CreateTopics, CreatePartitions and DeleteTopics: asked of the controller. */
-import type { NamedResult, PartitionsCreated, TopicRequest, TopicResult, TopicsCreated, TopicsDeleted } from '../../../actors/controller/messages.ts'
+import type {
+  NamedResult,
+  PartitionsCreated,
+  TopicRequest,
+  TopicResult,
+  TopicsCreated,
+  TopicsDeleted
+} from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -16,34 +23,66 @@ import { topicDefaults } from './topic-defaults.ts'
 
 type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
 
-export function handleCreateTopics (exchange: Exchange, request: RequestOf<typeof createTopics>, context: RequestContext): boolean {
+export function handleCreateTopics (
+  exchange: Exchange,
+  request: RequestOf<typeof createTopics>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof createTopics>
   const twice = repeated(request.topics.map(({ name }) => name))
   const problems = request.topics.map(topic => twice.has(topic.name) ? undefined : problemOf(topic))
   const defaults = topicDefaults(context)
-  const topics = request.topics.filter(({ name }, i) => !twice.has(name) && problems[i] === undefined).map(topic => topicRequest(topic, defaults))
+  const topics = request.topics.filter(({ name }, i) => !twice.has(name) && problems[i] === undefined).map(topic =>
+    topicRequest(topic, defaults)
+  )
   const refused = [
-    ...request.topics.flatMap(({ name }, i) => problems[i] === undefined ? [] : [{ name, ...problems[i], configs: [] }]),
-    ...[...twice].map(name => ({ name, errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the topic is named twice in one request', configs: [] }))
+    ...request.topics.flatMap(({ name }, i) =>
+      problems[i] === undefined ? [] : [{ name, ...problems[i], configs: [] }]
+    ),
+    ...[...twice].map(name => ({
+      name,
+      errorCode: ErrorCode.INVALID_REQUEST,
+      errorMessage: 'the topic is named twice in one request',
+      configs: []
+    }))
   ]
   const describe = topicDescriber(context.options.brokerSettings)
   const succeeded = (results: readonly TopicResult[]): Response => ({
-    topics: [...refused, ...results.map(({ name, id, errorCode, errorMessage, partitions, replicas, config }) => ({
-      name, topicId: id, errorCode, errorMessage, numPartitions: partitions, replicationFactor: replicas, configs: errorCode === ErrorCode.NONE ? describe(config) : []
-    }))]
+    topics: [
+      ...refused,
+      ...results.map(({ name, id, errorCode, errorMessage, partitions, replicas, config }) => ({
+        name,
+        topicId: id,
+        errorCode,
+        errorMessage,
+        numPartitions: partitions,
+        replicationFactor: replicas,
+        configs: errorCode === ErrorCode.NONE ? describe(config) : []
+      }))
+    ]
   })
   if (topics.length === 0) {
     exchange.answer(succeeded([]))
     return true
   }
   const timeoutMs = clientTimeoutMs(request.timeoutMs)
-  askController(exchange, context, { kind: 'create-topics', topics, validateOnly: request.validateOnly, timeoutMs }, controllerDeadlineMs(timeoutMs),
-    (errorCode, errorMessage): Response => ({ topics: [...refused, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))] }),
-    ({ results }: TopicsCreated) => succeeded(results))
+  askController(
+    exchange,
+    context,
+    { kind: 'create-topics', topics, validateOnly: request.validateOnly, timeoutMs },
+    controllerDeadlineMs(timeoutMs),
+    (errorCode, errorMessage): Response => ({
+      topics: [...refused, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))]
+    }),
+    ({ results }: TopicsCreated) => succeeded(results)
+  )
   return true
 }
 
-function topicRequest ({ name, numPartitions, replicationFactor, assignments, configs }: WantedTopic, defaults: TopicRequest['config']): TopicRequest {
+function topicRequest (
+  { name, numPartitions, replicationFactor, assignments, configs }: WantedTopic,
+  defaults: TopicRequest['config']
+): TopicRequest {
   const isManual = assignments.length > 0
   const byIndex = assignments.toSorted((a, b) => a.partitionIndex - b.partitionIndex)
   return {
@@ -51,67 +90,142 @@ function topicRequest ({ name, numPartitions, replicationFactor, assignments, co
     partitions: isManual ? assignments.length : numPartitions,
     replicas: isManual ? assignments[0]!.brokerIds.length : replicationFactor,
     // MessagePack takes no such key, on the way to the controller's thread; under another name it is an unknown setting as well.
-    config: { ...defaults, ...Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!])) },
+    config: {
+      ...defaults,
+      ...Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!]))
+    },
     assignments: isManual ? byIndex.map(({ brokerIds }) => brokerIds as NodeId[]) : null
   }
 }
 
 function problemOf (topic: WantedTopic): Omit<NamedResult, 'name'> | undefined {
   const empty = topic.configs.find(({ value }) => value === null)
-  return empty === undefined ? assignmentProblem(topic) : { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: `${empty.name} has no value` }
+  return empty === undefined
+    ? assignmentProblem(topic)
+    : { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: `${empty.name} has no value` }
 }
 
 /** What is wrong with a topic whose replicas a client has chosen, as far as that shows without knowing the brokers. */
-function assignmentProblem ({ numPartitions, replicationFactor, assignments }: WantedTopic): Omit<NamedResult, 'name'> | undefined {
+function assignmentProblem (
+  { numPartitions, replicationFactor, assignments }: WantedTopic
+): Omit<NamedResult, 'name'> | undefined {
   if (assignments.length === 0) return undefined
   const count = assignments.length
-  if (numPartitions !== -1) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: `replicas are assigned to ${count} partitions: the number of partitions must be -1, not ${numPartitions}` }
+  if (numPartitions !== -1) {
+    return {
+      errorCode: ErrorCode.INVALID_REQUEST,
+      errorMessage:
+        `replicas are assigned to ${count} partitions: the number of partitions must be -1, not ${numPartitions}`
+    }
+  }
   const replicas = assignments[0]!.brokerIds.length
-  if (replicationFactor !== -1) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: `replicas are assigned: their number must be -1, not ${replicationFactor}` }
+  if (replicationFactor !== -1) {
+    return {
+      errorCode: ErrorCode.INVALID_REQUEST,
+      errorMessage: `replicas are assigned: their number must be -1, not ${replicationFactor}`
+    }
+  }
   const errorCode = ErrorCode.INVALID_REPLICA_ASSIGNMENT
-  if (new Set(assignments.map(({ partitionIndex }) => partitionIndex)).size < count || assignments.some(({ partitionIndex }) => partitionIndex < 0 || partitionIndex >= count)) {
+  if (
+    new Set(assignments.map(({ partitionIndex }) => partitionIndex)).size < count ||
+    assignments.some(({ partitionIndex }) => partitionIndex < 0 || partitionIndex >= count)
+  ) {
     return { errorCode, errorMessage: `the ${count} assigned partitions are not those from 0 to ${count - 1}` }
   }
   const uneven = assignments.find(({ brokerIds }) => brokerIds.length !== replicas)
-  if (uneven !== undefined) return { errorCode, errorMessage: `partition ${uneven.partitionIndex} is given ${uneven.brokerIds.length} replicas, others ${replicas}` }
+  if (uneven !== undefined) {
+    return {
+      errorCode,
+      errorMessage:
+        `partition ${uneven.partitionIndex} is given ${uneven.brokerIds.length} replicas, others ${replicas}`
+    }
+  }
   return undefined
 }
 
-export function handleCreatePartitions (exchange: Exchange, request: RequestOf<typeof createPartitions>, context: RequestContext): boolean {
+export function handleCreatePartitions (
+  exchange: Exchange,
+  request: RequestOf<typeof createPartitions>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof createPartitions>
   const twice = repeated(request.topics.map(({ name }) => name))
-  const refused = [...twice].map(name => ({ name, errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the topic is named twice in one request' }))
+  const refused = [...twice].map(name => ({
+    name,
+    errorCode: ErrorCode.INVALID_REQUEST,
+    errorMessage: 'the topic is named twice in one request'
+  }))
   const topics = request.topics.filter(({ name }) => !twice.has(name)).map(({ name, count, assignments }) => ({
-    name, count, assignments: assignments?.map(({ brokerIds }) => brokerIds as NodeId[]) ?? null
+    name,
+    count,
+    assignments: assignments?.map(({ brokerIds }) => brokerIds as NodeId[]) ?? null
   }))
   if (topics.length === 0) {
     exchange.answer({ results: refused } satisfies Response)
     return true
   }
   const timeoutMs = clientTimeoutMs(request.timeoutMs)
-  askController(exchange, context, { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs }, controllerDeadlineMs(timeoutMs),
-    (errorCode, errorMessage): Response => ({ results: [...refused, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))] }),
-    ({ results }: PartitionsCreated): Response => ({ results: [...refused, ...results] }))
+  askController(
+    exchange,
+    context,
+    { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
+    controllerDeadlineMs(timeoutMs),
+    (errorCode, errorMessage): Response => ({
+      results: [...refused, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
+    }),
+    ({ results }: PartitionsCreated): Response => ({ results: [...refused, ...results] })
+  )
   return true
 }
 
-export function handleDeleteTopics (exchange: Exchange, request: RequestOf<typeof deleteTopics>, context: RequestContext): boolean {
+export function handleDeleteTopics (
+  exchange: Exchange,
+  request: RequestOf<typeof deleteTopics>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof deleteTopics>
-  const isNamedOnce = ({ name, topicId }: { readonly name: string | null, readonly topicId: string }): boolean => (name === null) !== (topicId === zeroUuid)
+  const isNamedOnce = ({ name, topicId }: { readonly name: string | null, readonly topicId: string }): boolean =>
+    (name === null) !== (topicId === zeroUuid)
   const errorMessage = 'a topic is named either by its name or by its id'
-  const refused = request.topics.filter(topic => !isNamedOnce(topic)).map(({ name, topicId }) => ({ name, topicId, errorCode: ErrorCode.INVALID_REQUEST, errorMessage }))
+  const refused = request.topics.filter(topic => !isNamedOnce(topic)).map(({ name, topicId }) => ({
+    name,
+    topicId,
+    errorCode: ErrorCode.INVALID_REQUEST,
+    errorMessage
+  }))
   const topics = [
     ...request.topicNames.map(name => ({ name, id: null })),
-    ...request.topics.filter(isNamedOnce).map(({ name, topicId }) => ({ name, id: name === null ? topicId as TopicId : null }))
+    ...request.topics.filter(isNamedOnce).map(({ name, topicId }) => ({
+      name,
+      id: name === null ? topicId as TopicId : null
+    }))
   ]
   if (topics.length === 0) {
     exchange.answer({ topics: refused } satisfies Response)
     return true
   }
-  askController(exchange, context, { kind: 'delete-topics', topics }, controllerDeadlineMs(request.timeoutMs),
-    (errorCode, errorMessage): Response => ({ topics: [...refused, ...topics.map(({ name, id }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))] }),
+  askController(
+    exchange,
+    context,
+    { kind: 'delete-topics', topics },
+    controllerDeadlineMs(request.timeoutMs),
+    (errorCode, errorMessage): Response => ({
+      topics: [
+        ...refused,
+        ...topics.map(({ name, id }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))
+      ]
+    }),
     ({ results }: TopicsDeleted): Response => ({
-      topics: [...refused, ...results.map(({ name, id, errorCode, errorMessage }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))]
-    }))
+      topics: [
+        ...refused,
+        ...results.map(({ name, id, errorCode, errorMessage }) => ({
+          name,
+          topicId: id ?? zeroUuid,
+          errorCode,
+          errorMessage
+        }))
+      ]
+    })
+  )
   return true
 }

@@ -4,7 +4,14 @@
  */
 import { noActor, type ProducerIdAllocated, type TopicImage } from '../../../actors/controller/messages.ts'
 import type {
-  DescribedTransaction, EndTransaction, Participants, ProducerReady, TransactionDecided, TransactionJoined, TransactionsDescribed, TransactionsListed
+  DescribedTransaction,
+  EndTransaction,
+  Participants,
+  ProducerReady,
+  TransactionDecided,
+  TransactionJoined,
+  TransactionsDescribed,
+  TransactionsListed
 } from '../../../actors/transactions/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { groupPartition } from '../../../base/domain/group-partition.ts'
@@ -42,20 +49,31 @@ const newErrors = {
 function errorFor ({ api, version }: Exchange, errorCode: number): number {
   const { fenced, abortable } = newErrors[api.name as keyof typeof newErrors]
   // Kafka tells older clients whose time is over that they are fenced. Kafka Streams recovers from that, and not from INVALID_TXN_STATE.
-  const isFenced = errorCode === ErrorCode.PRODUCER_FENCED || (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < abortable)
+  const isFenced = errorCode === ErrorCode.PRODUCER_FENCED ||
+    (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < abortable)
   if (!isFenced) return errorCode
   return version < fenced ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.PRODUCER_FENCED
 }
 
-interface Asking { readonly transactionalId: string, readonly producerId: number, readonly producerEpoch: number }
+interface Asking {
+  readonly transactionalId: string
+  readonly producerId: number
+  readonly producerEpoch: number
+}
 
 /** What the coordinator is told of who asks. */
-function asker ({ session }: Exchange, { transactionalId, producerId, producerEpoch }: Asking): Pick<EndTransaction, 'transactionalId' | 'producerId' | 'epoch' | 'connection'> {
+function asker (
+  { session }: Exchange,
+  { transactionalId, producerId, producerEpoch }: Asking
+): Pick<EndTransaction, 'transactionalId' | 'producerId' | 'epoch' | 'connection'> {
   return { transactionalId, producerId, epoch: producerEpoch, connection: session.openedAt }
 }
 
 /** Who coordinates this id here, or why it cannot be asked. */
-function coordinatorOf (transactionalId: string, { transactions }: RequestContext): { readonly target: ActorId } | { readonly errorCode: number } {
+function coordinatorOf (
+  transactionalId: string,
+  { transactions }: RequestContext
+): { readonly target: ActorId } | { readonly errorCode: number } {
   if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
   // Of the errors that fit, this is the one on which every client gives up instead of asking again.
   if (!transactions.isKnown) return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
@@ -64,44 +82,86 @@ function coordinatorOf (transactionalId: string, { transactions }: RequestContex
 }
 
 function askCoordinator<R extends ProducerReady | TransactionJoined | TransactionDecided, Response> (
-  exchange: Exchange, context: RequestContext, question: Question & { readonly transactionalId: string }, failed: (errorCode: number) => Response, succeeded: (reply: R) => Response
+  exchange: Exchange,
+  context: RequestContext,
+  question: Question & { readonly transactionalId: string },
+  failed: (errorCode: number) => Response,
+  succeeded: (reply: R) => Response
 ): void {
   const found = coordinatorOf(question.transactionalId, context)
   if ('errorCode' in found) exchange.answer(failed(found.errorCode))
   else {
-    askOne(exchange, context, found.target, question, deadlineMs, errorCode => failed(coordinatorError(errorCode)), (reply: R) => {
-      closeIfLate(exchange, reply.errorCode)
-      return succeeded(reply)
-    })
+    askOne(
+      exchange,
+      context,
+      found.target,
+      question,
+      deadlineMs,
+      errorCode => failed(coordinatorError(errorCode)),
+      (reply: R) => {
+        closeIfLate(exchange, reply.errorCode)
+        return succeeded(reply)
+      }
+    )
   }
 }
 
 /** The producer speaks over a newer connection by now. If it lives behind this one after all, it connects again and asks again. */
 export function closeIfLate ({ session }: Exchange, errorCode: number): void {
-  if (errorCode === ErrorCode.NETWORK_EXCEPTION) session.connection.destroy('a transaction\'s request came over an older connection than its producer\'s newest')
+  if (errorCode === ErrorCode.NETWORK_EXCEPTION) {
+    session.connection.destroy("a transaction's request came over an older connection than its producer's newest")
+  }
 }
 
 function coordinatorError (errorCode: number): number {
-  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.NOT_COORDINATOR : ErrorCode.COORDINATOR_NOT_AVAILABLE
+  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
+    ? ErrorCode.NOT_COORDINATOR
+    : ErrorCode.COORDINATOR_NOT_AVAILABLE
 }
 
 /** An identity for a producer, with or without transactions. */
-export function handleInitProducerId (exchange: Exchange, request: RequestOf<typeof initProducerId>, context: RequestContext): boolean {
+export function handleInitProducerId (
+  exchange: Exchange,
+  request: RequestOf<typeof initProducerId>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof initProducerId>
   // Somebody else got another producer id for the same transactional id.
-  const meant = (errorCode: number): number => errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
-  const failed = (errorCode: number): Response => ({ errorCode: errorFor(exchange, meant(errorCode)), producerId: -1, producerEpoch: -1 })
+  const meant = (errorCode: number): number =>
+    errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
+  const failed = (errorCode: number): Response => ({
+    errorCode: errorFor(exchange, meant(errorCode)),
+    producerId: -1,
+    producerEpoch: -1
+  })
   const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
   if ((producerId === -1) !== (producerEpoch === -1)) exchange.answer(failed(ErrorCode.INVALID_REQUEST))
   else if (transactionalId === null) {
-    askOne(exchange, context, context.controller, { kind: 'allocate-producer-id' }, deadlineMs, failed,
-      ({ errorCode, producerId }: ProducerIdAllocated): Response => ({ errorCode, producerId, producerEpoch: errorCode === ErrorCode.NONE ? 0 : -1 }))
+    askOne(
+      exchange,
+      context,
+      context.controller,
+      { kind: 'allocate-producer-id' },
+      deadlineMs,
+      failed,
+      ({ errorCode, producerId }: ProducerIdAllocated): Response => ({
+        errorCode,
+        producerId,
+        producerEpoch: errorCode === ErrorCode.NONE ? 0 : -1
+      })
+    )
   } else {
     // A request that names an identity is told from a late one by its epoch. It may be an operator's, whose connection must not outdate the producer's.
     // Some clients send id 0 for none.
     const connection = producerId > 0 ? 0 : exchange.session.openedAt
-    askCoordinator(exchange, context, { kind: 'init-producer', ...asker(exchange, { ...request, transactionalId }), connection, timeoutMs }, failed,
-      ({ errorCode, producerId, epoch }: ProducerReady): Response => errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode))
+    askCoordinator(
+      exchange,
+      context,
+      { kind: 'init-producer', ...asker(exchange, { ...request, transactionalId }), connection, timeoutMs },
+      failed,
+      ({ errorCode, producerId, epoch }: ProducerReady): Response =>
+        errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode)
+    )
   }
   return true
 }
@@ -111,7 +171,11 @@ type AskedTopics = AddPartitions['topics']
 type AnsweredTopics = Array<{ name: string, partitions: Array<{ index: number, errorCode: number }> }>
 
 /** Up to version 3 one transaction, later several. */
-export function handleAddPartitionsToTxn (exchange: Exchange, request: AddPartitions, context: RequestContext): boolean {
+export function handleAddPartitionsToTxn (
+  exchange: Exchange,
+  request: AddPartitions,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof addPartitionsToTxn>
   const asked = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
   const answered: AnsweredTopics[] = []
@@ -120,14 +184,27 @@ export function handleAddPartitionsToTxn (exchange: Exchange, request: AddPartit
   const parts: number[] = []
   for (const [at, one] of asked.entries()) {
     const coordinator = coordinatorOf(one.transactionalId, context)
-    const found = 'errorCode' in coordinator ? answerAll(one.topics, () => coordinator.errorCode) : participantsOf(one.topics, context)
+    const found = 'errorCode' in coordinator
+      ? answerAll(one.topics, () => coordinator.errorCode)
+      : participantsOf(one.topics, context)
     if ('target' in coordinator && 'participants' in found) {
       parts.push(at)
-      questions.push({ target: coordinator.target, question: { kind: 'join-transaction', ...asker(exchange, one), topics: found.participants, adds: !one.verifyOnly, waitMs } })
+      questions.push({
+        target: coordinator.target,
+        question: {
+          kind: 'join-transaction',
+          ...asker(exchange, one),
+          topics: found.participants,
+          adds: !one.verifyOnly,
+          waitMs
+        }
+      })
     } else answered[at] = found as AnsweredTopics
   }
   askSeveral(exchange, context, questions, deadlineMs, (replies): Response => {
-    for (const [part, reply] of replies.entries()) answered[parts[part]!] = joinedTopics(exchange, asked[parts[part]!]!.topics, reply, context)
+    for (const [part, reply] of replies.entries()) {
+      answered[parts[part]!] = joinedTopics(exchange, asked[parts[part]!]!.topics, reply, context)
+    }
     return exchange.version < 4
       ? { topics: answered[0]! }
       : { transactions: asked.map(({ transactionalId }, at) => ({ transactionalId, topics: answered[at]! })) }
@@ -136,43 +213,74 @@ export function handleAddPartitionsToTxn (exchange: Exchange, request: AddPartit
 }
 
 function answerAll (topics: AskedTopics, codeOf: (name: string, index: number) => number): AnsweredTopics {
-  return topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(index => ({ index, errorCode: codeOf(name, index) })) }))
+  return topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(index => ({ index, errorCode: codeOf(name, index) }))
+  }))
 }
 
 /** By id; or, if one of them cannot take part, what to answer: then none does. */
-function participantsOf (topics: AskedTopics, { metadata }: RequestContext): { participants: Participants } | AnsweredTopics {
+function participantsOf (
+  topics: AskedTopics,
+  { metadata }: RequestContext
+): { participants: Participants } | AnsweredTopics {
   const problemOf = (image: TopicImage | undefined, index: number): number => {
     if (image?.partitions[index] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     return isInternal(image) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.NONE
   }
   const problems = answerAll(topics, (name, index) => problemOf(metadata.byName(name), index))
   if (problems.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode !== ErrorCode.NONE))) {
-    for (const { partitions } of problems) for (const row of partitions) row.errorCode ||= ErrorCode.OPERATION_NOT_ATTEMPTED
+    for (const { partitions } of problems) {
+      for (const row of partitions) row.errorCode ||= ErrorCode.OPERATION_NOT_ATTEMPTED
+    }
     return problems
   }
   return { participants: topics.map(({ name, partitions }) => [metadata.byName(name)!.id, partitions]) }
 }
 
-function joinedTopics (exchange: Exchange, topics: AskedTopics, reply: Reply, { metadata }: RequestContext): AnsweredTopics {
+function joinedTopics (
+  exchange: Exchange,
+  topics: AskedTopics,
+  reply: Reply,
+  { metadata }: RequestContext
+): AnsweredTopics {
   if (reply.kind === 'undeliverable') return answerAll(topics, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const { errorCode, missing } = reply as TransactionJoined
   closeIfLate(exchange, errorCode)
   const absent = new Set(missing.flatMap(([id, partitions]) => partitions.map(partition => `${id}/${partition}`)))
-  const absentCode = exchange.version < newErrors.addPartitionsToTxn.abortable ? ErrorCode.INVALID_TXN_STATE : ErrorCode.TRANSACTION_ABORTABLE
-  return answerAll(topics, (name, index) =>
-    errorCode === ErrorCode.NONE && absent.has(`${metadata.byName(name)?.id}/${index}`) ? absentCode : errorFor(exchange, errorCode))
+  const absentCode = exchange.version < newErrors.addPartitionsToTxn.abortable
+    ? ErrorCode.INVALID_TXN_STATE
+    : ErrorCode.TRANSACTION_ABORTABLE
+  return answerAll(
+    topics,
+    (name, index) =>
+      errorCode === ErrorCode.NONE && absent.has(`${metadata.byName(name)?.id}/${index}`)
+        ? absentCode
+        : errorFor(exchange, errorCode)
+  )
 }
 
 /** The partition that keeps the group's offsets becomes a participant. */
-export function handleAddOffsetsToTxn (exchange: Exchange, request: RequestOf<typeof addOffsetsToTxn>, context: RequestContext): boolean {
+export function handleAddOffsetsToTxn (
+  exchange: Exchange,
+  request: RequestOf<typeof addOffsetsToTxn>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof addOffsetsToTxn>
   const respond = (errorCode: number): Response => ({ errorCode: errorFor(exchange, errorCode) })
   const join = (): void => {
     const offsets = context.metadata.byName(groupsTopic.name)
-    if (offsets === undefined || !isInternal(offsets) || isClosed(offsets)) return exchange.answer(respond(ErrorCode.COORDINATOR_NOT_AVAILABLE))
+    if (offsets === undefined || !isInternal(offsets) || isClosed(offsets)) {
+      return exchange.answer(respond(ErrorCode.COORDINATOR_NOT_AVAILABLE))
+    }
     const topics: Participants = [[offsets.id, [groupPartition(request.groupId, offsets.partitions.length)]]]
-    askCoordinator(exchange, context, { kind: 'join-transaction', ...asker(exchange, request), topics, adds: true, waitMs }, respond,
-      ({ errorCode }: TransactionJoined) => respond(errorCode))
+    askCoordinator(
+      exchange,
+      context,
+      { kind: 'join-transaction', ...asker(exchange, request), topics, adds: true, waitMs },
+      respond,
+      ({ errorCode }: TransactionJoined) => respond(errorCode)
+    )
   }
   if (context.coordinators.isTopicMissing) makeOffsetsTopic(exchange, context, join)
   else join()
@@ -183,29 +291,62 @@ export function handleAddOffsetsToTxn (exchange: Exchange, request: RequestOf<ty
 function makeOffsetsTopic (exchange: Exchange, context: RequestContext, then: () => void): void {
   let asked = 0
   exchange.work = { abandoned: () => context.forget(asked), release: () => {} }
-  asked = context.ask({
-    answered: () => {
-      exchange.work = undefined
-      then()
-    }
-  }, 0, context.controller, { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: makeTopicMs }, 0, controllerDeadlineMs(makeTopicMs))
+  asked = context.ask(
+    {
+      answered: () => {
+        exchange.work = undefined
+        then()
+      }
+    },
+    0,
+    context.controller,
+    { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: makeTopicMs },
+    0,
+    controllerDeadlineMs(makeTopicMs)
+  )
 }
 
 export function handleEndTxn (exchange: Exchange, request: RequestOf<typeof endTxn>, context: RequestContext): boolean {
   type Response = ResponseOf<typeof endTxn>
-  const failed = (errorCode: number): Response => ({ errorCode: errorFor(exchange, errorCode), producerId: -1, producerEpoch: -1 })
-  askCoordinator(exchange, context, { kind: 'end-transaction', ...asker(exchange, request), isCommit: request.committed, raisesEpoch: exchange.version >= 5 }, failed,
-    ({ errorCode, producerId, epoch }: TransactionDecided): Response => errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode))
+  const failed = (errorCode: number): Response => ({
+    errorCode: errorFor(exchange, errorCode),
+    producerId: -1,
+    producerEpoch: -1
+  })
+  askCoordinator(
+    exchange,
+    context,
+    {
+      kind: 'end-transaction',
+      ...asker(exchange, request),
+      isCommit: request.committed,
+      raisesEpoch: exchange.version >= 5
+    },
+    failed,
+    ({ errorCode, producerId, epoch }: TransactionDecided): Response =>
+      errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode)
+  )
   return true
 }
 
-export function handleDescribeTransactions (exchange: Exchange, request: RequestOf<typeof describeTransactions>, context: RequestContext): boolean {
+export function handleDescribeTransactions (
+  exchange: Exchange,
+  request: RequestOf<typeof describeTransactions>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof describeTransactions>
   const { metadata, transactions } = context
   const ids = [...new Set(request.transactionalIds)]
-  const asked = [...Map.groupBy(ids.filter(id => id !== ''), id => transactions.actorOf(id))].filter(([target]) => target !== noActor)
-  const questions = asked.map(([target, transactionalIds]) => ({ target, question: { kind: 'describe-transactions', transactionalIds } as const }))
-  const rowOf = ({ errorCode, transactionalId, state, timeoutMs, startedAt, producerId, epoch, topics }: DescribedTransaction): Response['transactions'][number] => ({
+  const asked = [...Map.groupBy(ids.filter(id => id !== ''), id => transactions.actorOf(id))].filter(([target]) =>
+    target !== noActor
+  )
+  const questions = asked.map(([target, transactionalIds]) => ({
+    target,
+    question: { kind: 'describe-transactions', transactionalIds } as const
+  }))
+  const rowOf = (
+    { errorCode, transactionalId, state, timeoutMs, startedAt, producerId, epoch, topics }: DescribedTransaction
+  ): Response['transactions'][number] => ({
     errorCode,
     transactionalId,
     state,
@@ -218,10 +359,23 @@ export function handleDescribeTransactions (exchange: Exchange, request: Request
   })
   askSeveral(exchange, context, questions, deadlineMs, (replies): Response => {
     const rows = new Map<string, Response['transactions'][number]>()
-    for (const reply of replies) if (reply.kind !== 'undeliverable') for (const one of (reply as TransactionsDescribed).transactions) rows.set(one.transactionalId, rowOf(one))
+    for (const reply of replies) {
+      if (reply.kind !== 'undeliverable') {
+        for (const one of (reply as TransactionsDescribed).transactions) rows.set(one.transactionalId, rowOf(one))
+      }
+    }
     const unanswered = new Set(asked.flatMap(([, ids]) => ids))
-    const errorOf = (id: string): number => id === '' ? ErrorCode.INVALID_REQUEST : unanswered.has(id) ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NOT_COORDINATOR
-    return { transactions: ids.map(transactionalId => rows.get(transactionalId) ?? { transactionalId, errorCode: errorOf(transactionalId) }) }
+    const errorOf = (id: string): number =>
+      id === ''
+        ? ErrorCode.INVALID_REQUEST
+        : unanswered.has(id)
+        ? ErrorCode.COORDINATOR_NOT_AVAILABLE
+        : ErrorCode.NOT_COORDINATOR
+    return {
+      transactions: ids.map(transactionalId =>
+        rows.get(transactionalId) ?? { transactionalId, errorCode: errorOf(transactionalId) }
+      )
+    }
   })
   return true
 }
@@ -229,7 +383,11 @@ export function handleDescribeTransactions (exchange: Exchange, request: Request
 const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
 
 /** Of this broker: clients ask all of them. */
-export function handleListTransactions (exchange: Exchange, request: RequestOf<typeof listTransactions>, context: RequestContext): boolean {
+export function handleListTransactions (
+  exchange: Exchange,
+  request: RequestOf<typeof listTransactions>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof listTransactions>
   const { statesFilter, producerIdsFilter: producerIds, durationFilterMs: openForMs } = request
   const unknownStates = statesFilter.filter(state => !states.includes(state))
@@ -238,11 +396,18 @@ export function handleListTransactions (exchange: Exchange, request: RequestOf<t
   const isEmpty = known.length === 0 && unknownStates.length > 0
   // Nor on the address of a thread: see handleListGroups.
   const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.transactions.here()
-  const questions = targets.map(target => ({ target, question: { kind: 'list-transactions', states: known, producerIds, openForMs } as const }))
+  const questions = targets.map(target => ({
+    target,
+    question: { kind: 'list-transactions', states: known, producerIds, openForMs } as const
+  }))
   askSeveral(exchange, context, questions, deadlineMs, (replies): Response => ({
-    errorCode: replies.some(({ kind }) => kind === 'undeliverable') ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE,
+    errorCode: replies.some(({ kind }) => kind === 'undeliverable')
+      ? ErrorCode.COORDINATOR_NOT_AVAILABLE
+      : ErrorCode.NONE,
     unknownStates,
-    transactions: replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as TransactionsListed).transactions)
+    transactions: replies.flatMap(reply =>
+      reply.kind === 'undeliverable' ? [] : (reply as TransactionsListed).transactions
+    )
   }))
   return true
 }

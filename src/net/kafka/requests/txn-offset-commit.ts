@@ -13,40 +13,61 @@ import { closeIfLate } from './transactions.ts'
 const firstThatAdds = 5
 const firstWithAbortable = 4
 
-export function handleTxnOffsetCommit (exchange: Exchange, request: RequestOf<typeof txnOffsetCommit>, context: RequestContext): boolean {
+export function handleTxnOffsetCommit (
+  exchange: Exchange,
+  request: RequestOf<typeof txnOffsetCommit>,
+  context: RequestContext
+): boolean {
   type Response = ResponseOf<typeof txnOffsetCommit>
-  const { groupId, transactionalId, producerId, producerEpoch: epoch, generationIdOrMemberEpoch: generation, memberId, groupInstanceId: instanceId } = request
+  const {
+    groupId,
+    transactionalId,
+    producerId,
+    producerEpoch: epoch,
+    generationIdOrMemberEpoch: generation,
+    memberId,
+    groupInstanceId: instanceId
+  } = request
   const { version } = exchange
   const offsets = offsetsToCommit(request.topics, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, context)
-  const respond = (codeOf: (part: number) => number): Response => offsets.respond(part => errorFor(version, codeOf(part)))
+  const respond = (codeOf: (part: number) => number): Response =>
+    offsets.respond(part => errorFor(version, codeOf(part)))
   const problem = problemOf(request, context)
   if (problem !== ErrorCode.NONE) {
     exchange.answer(respond(() => problem))
     return true
   }
-  askGroup(exchange, context, {
-    kind: 'transaction-offset-commit',
-    groupId,
-    generation,
-    memberId,
-    instanceId,
-    topics: offsets.topics,
-    transactionalId,
-    producerId,
-    epoch,
-    connection: exchange.session.openedAt,
-    adds: version >= firstThatAdds
-  }, groupDeadlineMs,
-  errorCode => respond(() => errorCode),
-  ({ errorCodes }: OffsetsCommitted) => {
-    closeIfLate(exchange, errorCodes[0] ?? ErrorCode.NONE)
-    return respond(offsets.isLost() ? () => ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : part => errorCodes[part]!)
-  },
-  exchange.startedAt - context.metadata.currentAtMs >= currentMs)
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'transaction-offset-commit',
+      groupId,
+      generation,
+      memberId,
+      instanceId,
+      topics: offsets.topics,
+      transactionalId,
+      producerId,
+      epoch,
+      connection: exchange.session.openedAt,
+      adds: version >= firstThatAdds
+    },
+    groupDeadlineMs,
+    errorCode => respond(() => errorCode),
+    ({ errorCodes }: OffsetsCommitted) => {
+      closeIfLate(exchange, errorCodes[0] ?? ErrorCode.NONE)
+      return respond(offsets.isLost() ? () => ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : part => errorCodes[part]!)
+    },
+    exchange.startedAt - context.metadata.currentAtMs >= currentMs
+  )
   return true
 }
 
-function problemOf ({ groupId, producerEpoch, producerId, transactionalId }: RequestOf<typeof txnOffsetCommit>, { transactions }: RequestContext): number {
+function problemOf (
+  { groupId, producerEpoch, producerId, transactionalId }: RequestOf<typeof txnOffsetCommit>,
+  { transactions }: RequestContext
+): number {
   if (groupId === '') return ErrorCode.INVALID_GROUP_ID
   if (transactionalId === '') return ErrorCode.INVALID_REQUEST
   if (!transactions.isKnown) return ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
@@ -56,10 +77,14 @@ function problemOf ({ groupId, producerEpoch, producerId, transactionalId }: Req
 /** The newest error that fits, as the client's version knows it. */
 function errorFor (version: number, errorCode: number): number {
   switch (errorCode) {
-    case ErrorCode.PRODUCER_FENCED: return ErrorCode.INVALID_PRODUCER_EPOCH
-    case ErrorCode.TRANSACTION_ABORTABLE: return version < firstWithAbortable ? ErrorCode.INVALID_TXN_STATE : errorCode
+    case ErrorCode.PRODUCER_FENCED:
+      return ErrorCode.INVALID_PRODUCER_EPOCH
+    case ErrorCode.TRANSACTION_ABORTABLE:
+      return version < firstWithAbortable ? ErrorCode.INVALID_TXN_STATE : errorCode
     // Many clients give up at this one, and at all that say that the transaction's coordinator cannot be reached. All of them repeat the other.
-    case ErrorCode.CONCURRENT_TRANSACTIONS: return version < firstThatAdds ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
-    default: return errorCode
+    case ErrorCode.CONCURRENT_TRANSACTIONS:
+      return version < firstThatAdds ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
+    default:
+      return errorCode
   }
 }

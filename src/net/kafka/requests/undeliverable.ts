@@ -4,10 +4,13 @@ import type { Undeliverable } from '../../../runtime/actor.ts'
 
 export function undeliverableCode ({ reason }: Undeliverable): ErrorCode {
   switch (reason) {
-    case 'expired': return ErrorCode.REQUEST_TIMED_OUT
-    case 'mailbox-full': return ErrorCode.NOT_ENOUGH_REPLICAS
+    case 'expired':
+      return ErrorCode.REQUEST_TIMED_OUT
+    case 'mailbox-full':
+      return ErrorCode.NOT_ENOUGH_REPLICAS
     case 'dead':
     case 'moved':
-    case 'restarting': return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    case 'restarting':
+      return ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 }

@@ -16,30 +16,47 @@ import { undeliverableCode } from './undeliverable.ts'
 
 const deadlineMs = 30_000
 
-export function handleWriteTxnMarkers (exchange: Exchange, { markers }: RequestOf<typeof writeTxnMarkers>, context: RequestContext): boolean {
+export function handleWriteTxnMarkers (
+  exchange: Exchange,
+  { markers }: RequestOf<typeof writeTxnMarkers>,
+  context: RequestContext
+): boolean {
   const questions: Addressed[] = []
   /** Of each question: where its answer goes. */
   const asked: Array<{ errorCode: number }> = []
-  const answered = markers.map(({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
-    const rowOf = (name: string, index: number): { readonly index: number, errorCode: number } => {
-      const image = context.metadata.byName(name)
-      const partition = openPartition(image, index)
-      const row = { index, errorCode: ErrorCode.NONE as number }
-      // What is committed is for coordinators alone to say.
-      if (committed) row.errorCode = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-      else if (partition === undefined) row.errorCode = noPartition(image, false)
-      else if (partition.actor === noActor) row.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
-      else {
-        asked.push(row)
-        questions.push({ target: partition.actor, question: { kind: 'abort-transaction', producerId, epoch, coordinatorTerm } })
+  const answered = markers.map(
+    ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
+      const rowOf = (name: string, index: number): { readonly index: number, errorCode: number } => {
+        const image = context.metadata.byName(name)
+        const partition = openPartition(image, index)
+        const row = { index, errorCode: ErrorCode.NONE as number }
+        // What is committed is for coordinators alone to say.
+        if (committed) row.errorCode = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+        else if (partition === undefined) row.errorCode = noPartition(image, false)
+        else if (partition.actor === noActor) row.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        else {
+          asked.push(row)
+          questions.push({
+            target: partition.actor,
+            question: { kind: 'abort-transaction', producerId, epoch, coordinatorTerm }
+          })
+        }
+        return row
       }
-      return row
+      return {
+        producerId,
+        topics: topics.map(({ name, partitionIndexes }) => ({
+          name,
+          partitions: partitionIndexes.map(index => rowOf(name, index))
+        }))
+      }
     }
-    return { producerId, topics: topics.map(({ name, partitionIndexes }) => ({ name, partitions: partitionIndexes.map(index => rowOf(name, index)) })) }
-  })
+  )
   askSeveral(exchange, context, questions, deadlineMs, (replies): ResponseOf<typeof writeTxnMarkers> => {
     for (const [i, reply] of replies.entries()) {
-      asked[i]!.errorCode = reply.kind === 'undeliverable' ? undeliverableCode(reply as Undeliverable) : (reply as TransactionAborted).errorCode
+      asked[i]!.errorCode = reply.kind === 'undeliverable'
+        ? undeliverableCode(reply as Undeliverable)
+        : (reply as TransactionAborted).errorCode
     }
     return { markers: answered }
   })

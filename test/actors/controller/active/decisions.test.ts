@@ -10,7 +10,11 @@ import { metadataGroup } from '../../../../src/actors/controller/active/metadata
 import { brokersNeeded, neededMoves, replicasLeft } from '../../../../src/actors/controller/active/mover.ts'
 import { decideJoin, decideRegistration, isCurrent } from '../../../../src/actors/controller/registration.ts'
 import type { TopicContext } from '../../../../src/actors/controller/active/draft.ts'
-import { decideAlterConfigs, decideCreateTopics, decideDeleteTopics } from '../../../../src/actors/controller/active/topic-decisions.ts'
+import {
+  decideAlterConfigs,
+  decideCreateTopics,
+  decideDeleteTopics
+} from '../../../../src/actors/controller/active/topic-decisions.ts'
 import { dedupLevel } from '../../../../src/base/versions.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { seededChance } from '../../../../src/base/prng.ts'
@@ -25,12 +29,22 @@ function cluster (count: number, change: (id: number) => Partial<BrokerRegistere
   return state
 }
 
-const candidatesOf = (state: MetadataState, without: number[] = []): Candidate[] => [...state.brokers.values()]
-  .filter(({ nodeId, draining }) => !draining && !without.includes(nodeId))
-  .map(({ nodeId, member, rack }) => ({ nodeId, member, rack, ...state.loadOf(member), bytes: 0 }))
+const candidatesOf = (state: MetadataState, without: number[] = []): Candidate[] =>
+  [...state.brokers.values()]
+    .filter(({ nodeId, draining }) => !draining && !without.includes(nodeId))
+    .map(({ nodeId, member, rack }) => ({ nodeId, member, rack, ...state.loadOf(member), bytes: 0 }))
 
 function context (state: MetadataState, change: Partial<TopicContext> = {}): TopicContext {
-  return { state, live: () => candidatesOf(state), spare: () => [], chance: seededChance(1), defaultPartitions: 2, defaultReplicas: 3, partitionsMax: 100, ...change }
+  return {
+    state,
+    live: () => candidatesOf(state),
+    spare: () => [],
+    chance: seededChance(1),
+    defaultPartitions: 2,
+    defaultReplicas: 3,
+    partitionsMax: 100,
+    ...change
+  }
 }
 
 t.test('topics: defaults, what is refused and why, all or none of the rest', async t => {
@@ -39,23 +53,45 @@ t.test('topics: defaults, what is refused and why, all or none of the rest', asy
   const topic = (name: string, more: object = {}) => ({ name, partitions: -1, replicas: -1, config: {}, ...more })
   const decide = (...topics: Array<ReturnType<typeof topic>>) => decideCreateTopics({ topics }, context(state))
   const one = (...topics: Array<ReturnType<typeof topic>>) => decide(...topics).results.at(-1)
-  t.match(decide(topic('a')), { records: [{ kind: 'topic-created', name: 'a', partitions: 2, replicas: 3 }], results: [{ name: 'a', errorCode: 0, partitions: 2, replicas: 3 }] })
+  t.match(decide(topic('a')), {
+    records: [{ kind: 'topic-created', name: 'a', partitions: 2, replicas: 3 }],
+    results: [{ name: 'a', errorCode: 0, partitions: 2, replicas: 3 }]
+  })
   t.match(one(topic('../a')), { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION })
   t.match(one(topic('topic-1')), { errorCode: ErrorCode.TOPIC_ALREADY_EXISTS })
   t.match(one(topic('a'), topic('a')), { errorCode: ErrorCode.INVALID_REQUEST })
   t.match(one(topic('a', { partitions: 0 })), { errorCode: ErrorCode.INVALID_PARTITIONS })
-  t.match(one(topic('a', { partitions: 60 }), topic('b', { partitions: 40 })), { errorCode: ErrorCode.INVALID_PARTITIONS, errorMessage: /at most 100/ }, 'of one request together')
-  t.match(one(topic('a', { replicas: 4 })), { errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: '4 replicas need as many brokers; there are 3' })
+  t.match(one(topic('a', { partitions: 60 }), topic('b', { partitions: 40 })), {
+    errorCode: ErrorCode.INVALID_PARTITIONS,
+    errorMessage: /at most 100/
+  }, 'of one request together')
+  t.match(one(topic('a', { replicas: 4 })), {
+    errorCode: ErrorCode.INVALID_REPLICATION_FACTOR,
+    errorMessage: '4 replicas need as many brokers; there are 3'
+  })
   t.match(one(topic('a', { config: { 'no.such': '1' } })), { errorCode: ErrorCode.INVALID_CONFIG })
-  t.match(one(topic('a', { replicas: 2, config: { 'min.insync.replicas': '3' } })), { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: /2 replicas/ })
+  t.match(one(topic('a', { replicas: 2, config: { 'min.insync.replicas': '3' } })), {
+    errorCode: ErrorCode.INVALID_CONFIG,
+    errorMessage: /2 replicas/
+  })
   t.match(decide(topic('../a'), topic('b')).records, [{ name: 'b' }], 'one that is refused takes no other with it')
   t.match(one(topic('a', { assignments: [[3, 1], [1, 2]] })), { errorCode: 0, partitions: 2, replicas: 2 })
   t.match(decide(topic('a', { assignments: [[3, 1], [1, 2]] })).records, [{ assignments: [[3, 1], [1, 2]] }])
   t.match(one(topic('a', { assignments: [[3, 1], [1]] })), { errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT })
-  t.match(one(topic('a', { assignments: [[3, 7]] })), { errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT, errorMessage: 'there is no broker 7' })
+  t.match(one(topic('a', { assignments: [[3, 7]] })), {
+    errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    errorMessage: 'there is no broker 7'
+  })
   t.match(one(topic('a', { assignments: [[]] })), { errorCode: ErrorCode.INVALID_REPLICA_ASSIGNMENT })
   const { records } = decide(...['a', 'b', 'c', 'd', 'e', 'f'].map(name => topic(name, { partitions: 1, replicas: 1 })))
-  t.same(records.map(record => record.kind === 'topic-created' && record.assignments![0]![0]).toSorted(), [1, 1, 2, 2, 3, 3], 'each knows of those before it')
+  t.same(records.map(record => record.kind === 'topic-created' && record.assignments![0]![0]).toSorted(), [
+    1,
+    1,
+    2,
+    2,
+    3,
+    3
+  ], 'each knows of those before it')
 })
 
 t.test('topics are deleted by name or id', async t => {
@@ -65,23 +101,43 @@ t.test('topics are deleted by name or id', async t => {
   const byId = (id: number) => ({ name: null, id: topicId(id) })
   const decide = (...topics: Array<ReturnType<typeof byName> | ReturnType<typeof byId>>) => {
     const { records, results } = decideDeleteTopics({ topics }, state)
-    return [records.map(record => record.kind === 'topic-deleted' && record.id), results.map(({ name, errorCode }) => [name, errorCode])]
+    return [
+      records.map(record => record.kind === 'topic-deleted' && record.id),
+      results.map(({ name, errorCode }) => [name, errorCode])
+    ]
   }
   t.strictSame(decide(byName('topic-1'), byId(2), byName('none'), byId(9)), [
-    [topicId(1), topicId(2)], [['topic-1', 0], ['topic-2', 0], ['none', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], [null, ErrorCode.UNKNOWN_TOPIC_ID]]
+    [topicId(1), topicId(2)],
+    [['topic-1', 0], ['topic-2', 0], ['none', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], [null, ErrorCode.UNKNOWN_TOPIC_ID]]
   ])
   const twice = (...topics: Parameters<typeof decide>) => decide(...topics, byName('topic-4'))
-  t.strictSame(twice(byName('topic-1'), byName('topic-1')), [[topicId(4)], [['topic-1', ErrorCode.INVALID_REQUEST], ['topic-4', 0]]])
+  t.strictSame(twice(byName('topic-1'), byName('topic-1')), [
+    [topicId(4)],
+    [['topic-1', ErrorCode.INVALID_REQUEST], ['topic-4', 0]]
+  ])
   t.strictSame(twice(byId(2), byId(2)), [[topicId(4)], [[null, ErrorCode.INVALID_REQUEST], ['topic-4', 0]]])
   t.strictSame(twice(byId(3), byName('topic-3')), [[topicId(4)], [[null, ErrorCode.INVALID_REQUEST], ['topic-4', 0]]])
-  t.strictSame(twice(byName('none'), byName('none')), [[topicId(4)], [['none', ErrorCode.INVALID_REQUEST], ['topic-4', 0]]])
+  t.strictSame(twice(byName('none'), byName('none')), [
+    [topicId(4)],
+    [['none', ErrorCode.INVALID_REQUEST], ['topic-4', 0]]
+  ])
 })
 
 t.test('settings: set, deleted, replaced, all or none', async t => {
   const alter = (changes: Array<[name: string, operation: string, value: string | null]>, replace = false) =>
-    alteredConfig({ 'retention.ms': '5', 'segment.bytes': '70000' }, { replace, changes: changes.map(([name, operation, value]) => ({ name, operation: operation as 'set', value })) }, { replicas: 3, featureLevel: 1 })
-  t.same(alter([['retention.ms', 'set', '6']]), { config: { 'retention.ms': '6', 'segment.bytes': '70000' }, changed: true })
-  t.same(alter([['retention.ms', 'set', '5']]), { config: { 'retention.ms': '5', 'segment.bytes': '70000' }, changed: false })
+    alteredConfig(
+      { 'retention.ms': '5', 'segment.bytes': '70000' },
+      { replace, changes: changes.map(([name, operation, value]) => ({ name, operation: operation as 'set', value })) },
+      { replicas: 3, featureLevel: 1 }
+    )
+  t.same(alter([['retention.ms', 'set', '6']]), {
+    config: { 'retention.ms': '6', 'segment.bytes': '70000' },
+    changed: true
+  })
+  t.same(alter([['retention.ms', 'set', '5']]), {
+    config: { 'retention.ms': '5', 'segment.bytes': '70000' },
+    changed: false
+  })
   t.same(alter([['retention.ms', 'delete', null]]), { config: { 'segment.bytes': '70000' }, changed: true })
   t.match(alter([['retention.bytes', 'delete', null]]), { changed: false })
   t.same(alter([['retention.ms', 'set', '7']], true), { config: { 'retention.ms': '7' }, changed: true })
@@ -94,7 +150,10 @@ t.test('settings: set, deleted, replaced, all or none', async t => {
   t.match(alter([['retention.ms', 'set', '7'], ['retention.ms', 'set', '8']]), { problem: /twice/ })
   t.match(configProblem({ 'min.insync.replicas': '2' }, { replicas: 1, featureLevel: 1 }), /1 replica:/)
   t.equal(configProblem({ 'min.insync.replicas': '2' }, { replicas: 2, featureLevel: 1 }), undefined)
-  t.strictSame(newConfig({ 'retention.ms': ' +0500 ', 'segment.ms': '9223372036854775807' }), { config: { 'retention.ms': '500', 'segment.ms': '9223372036854775807' }, changed: true }, 'in one spelling')
+  t.strictSame(newConfig({ 'retention.ms': ' +0500 ', 'segment.ms': '9223372036854775807' }), {
+    config: { 'retention.ms': '500', 'segment.ms': '9223372036854775807' },
+    changed: true
+  }, 'in one spelling')
   t.match(newConfig({ 'retention.ms': '' }), { problem: /retention.ms is , allowed: whole numbers/ })
 })
 
@@ -102,47 +161,86 @@ t.test('messages can be delayed where every broker knows pending messages, and n
   const state = cluster(1)
   state.apply(created(1, [[1]]))
   const config = { 'ringmq.delay': 'true' }
-  const make = () => decideCreateTopics({ topics: [{ name: 'a', partitions: 1, replicas: 1, config }] }, context(state)).results[0]
-  const alter = (value: string) => decideAlterConfigs([{ topic: 'topic-1', replace: false, changes: [{ name: 'ringmq.delay', operation: 'set', value }] }], state).results[0]
+  const make = () =>
+    decideCreateTopics({ topics: [{ name: 'a', partitions: 1, replicas: 1, config }] }, context(state)).results[0]
+  const alter = (value: string) =>
+    decideAlterConfigs([{
+      topic: 'topic-1',
+      replace: false,
+      changes: [{ name: 'ringmq.delay', operation: 'set', value }]
+    }], state).results[0]
   state.apply({ kind: 'feature-finalized', level: 2 })
-  const refused = { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: /need feature level 3, and the cluster is at level 2; .* run: ringmq cluster upgrade$/ }
+  const refused = {
+    errorCode: ErrorCode.INVALID_CONFIG,
+    errorMessage: /need feature level 3, and the cluster is at level 2; .* run: ringmq cluster upgrade$/
+  }
   t.match(make(), refused)
   t.match(alter('true'), refused)
   t.match(alter('false'), { errorCode: 0 })
   state.apply({ kind: 'feature-finalized', level: 3 })
   t.match(make(), { errorCode: 0 })
   t.match(alter('true'), { errorCode: 0 })
-  t.match(configProblem({ ...config, 'cleanup.policy': 'delete,compact' }, { replicas: 1, featureLevel: 3 }), /exclude each other/)
-  t.equal(configProblem({ 'ringmq.delay': 'false', 'cleanup.policy': 'compact' }, { replicas: 1, featureLevel: 3 }), undefined)
+  t.match(
+    configProblem({ ...config, 'cleanup.policy': 'delete,compact' }, { replicas: 1, featureLevel: 3 }),
+    /exclude each other/
+  )
+  t.equal(
+    configProblem({ 'ringmq.delay': 'false', 'cleanup.policy': 'compact' }, { replicas: 1, featureLevel: 3 }),
+    undefined
+  )
 })
 
 t.test('messages can be left out where every broker knows how replicas remember them', async t => {
-  const problem = (by: string, featureLevel: number) => configProblem({ 'ringmq.dedup': by }, { replicas: 1, featureLevel })
-  t.match(problem('id', dedupLevel - 1), /^ringmq.dedup needs feature level \d+, and the cluster is at level \d+; .* run: ringmq cluster upgrade$/)
+  const problem = (by: string, featureLevel: number) =>
+    configProblem({ 'ringmq.dedup': by }, { replicas: 1, featureLevel })
+  t.match(
+    problem('id', dedupLevel - 1),
+    /^ringmq.dedup needs feature level \d+, and the cluster is at level \d+; .* run: ringmq cluster upgrade$/
+  )
   t.equal(problem('off', dedupLevel - 1), undefined)
   t.equal(problem('content', dedupLevel), undefined)
 })
 
 t.test('settings that are lists grow and shrink', async t => {
   const name = 'leader.replication.throttled.replicas'
-  const alter = (before: Record<string, string>, operation: 'append' | 'subtract', key: string, value: string) => alteredConfig(before, { replace: false, changes: [{ name: key, operation, value }] }, { replicas: 1, featureLevel: 1 })
+  const alter = (before: Record<string, string>, operation: 'append' | 'subtract', key: string, value: string) =>
+    alteredConfig(
+      before,
+      { replace: false, changes: [{ name: key, operation, value }] },
+      { replicas: 1, featureLevel: 1 }
+    )
   t.match(alter({}, 'append', name, '0:1'), { config: { [name]: '0:1' }, changed: true })
   t.match(alter({ [name]: '0:1' }, 'append', name, '1:1,0:1'), { config: { [name]: '0:1,1:1' } })
   t.match(alter({ [name]: '0:1' }, 'append', name, '0:1'), { changed: false })
   t.match(alter({ [name]: '0:1,1:1' }, 'subtract', name, '0:1,2:2'), { config: { [name]: '1:1' } })
   t.match(alter({ [name]: '1:1' }, 'subtract', name, '1:1'), { config: { [name]: '' } })
   const long = Array.from({ length: 5000 }, (_, i) => `${1000 + i}:1`).join(',')
-  t.match(alter({ [name]: long }, 'append', name, '1:1'), { problem: /would have 35003 characters/ }, 'no list grows without end')
+  t.match(
+    alter({ [name]: long }, 'append', name, '1:1'),
+    { problem: /would have 35003 characters/ },
+    'no list grows without end'
+  )
   t.match(alter({}, 'append', 'cleanup.policy', 'delete'), { config: { 'cleanup.policy': 'delete' } }, 'to the default')
   t.match(alter({}, 'append', 'cleanup.policy', 'compact'), { problem: /cannot be compacted yet/ })
-  t.match(alter({}, 'subtract', 'cleanup.policy', 'delete'), { config: { 'cleanup.policy': '' } }, 'nothing is deleted any more')
+  t.match(
+    alter({}, 'subtract', 'cleanup.policy', 'delete'),
+    { config: { 'cleanup.policy': '' } },
+    'nothing is deleted any more'
+  )
 })
 
 t.test('values that an earlier version took stay, whatever else changes', async t => {
   const before = { 'retention.ms': '0x10', 'segment.bytes': '7e4' }
-  const alter = (replace: boolean, ...changes: Array<[name: string, value: string]>) => alteredConfig(before, { replace, changes: changes.map(([name, value]) => ({ name, operation: 'set' as const, value })) }, { replicas: 1, featureLevel: 1 })
+  const alter = (replace: boolean, ...changes: Array<[name: string, value: string]>) =>
+    alteredConfig(
+      before,
+      { replace, changes: changes.map(([name, value]) => ({ name, operation: 'set' as const, value })) },
+      { replicas: 1, featureLevel: 1 }
+    )
   t.match(alter(false, ['segment.ms', '5']), { config: { ...before, 'segment.ms': '5' } })
-  t.match(alter(true, ['retention.ms', '0x10'], ['segment.ms', '5']), { config: { 'retention.ms': '0x10', 'segment.ms': '5' } }, 'sent back as they were read')
+  t.match(alter(true, ['retention.ms', '0x10'], ['segment.ms', '5']), {
+    config: { 'retention.ms': '0x10', 'segment.ms': '5' }
+  }, 'sent back as they were read')
   t.match(alter(false, ['retention.ms', '0x11']), { problem: /0x11/ })
 })
 
@@ -150,13 +248,33 @@ t.test('registrations', async t => {
   const state = cluster(3)
   let alive = true
   const context = { state, isHeard: () => alive }
-  t.match(decideJoin(registration(4), context), { errorCode: 0, nodeId: 4, member: 4, record: { fenced: true, epoch: undefined } })
-  t.match(decideJoin(registration(2), context), { errorCode: 0, nodeId: 2, member: 2, record: undefined }, 'who lost its answer')
-  t.match(decideJoin(registration(2, { port: 1 }), context), { errorCode: 0, nodeId: 2, member: 2, record: { port: 1, fenced: false } })
+  t.match(decideJoin(registration(4), context), {
+    errorCode: 0,
+    nodeId: 4,
+    member: 4,
+    record: { fenced: true, epoch: undefined }
+  })
+  t.match(
+    decideJoin(registration(2), context),
+    { errorCode: 0, nodeId: 2, member: 2, record: undefined },
+    'who lost its answer'
+  )
+  t.match(decideJoin(registration(2, { port: 1 }), context), {
+    errorCode: 0,
+    nodeId: 2,
+    member: 2,
+    record: { port: 1, fenced: false }
+  })
   t.match(decideJoin(registration(2, { directoryId: 'new' }), context), { errorCode: ErrorCode.DUPLICATE_RESOURCE })
   alive = false
   t.match(decideJoin(registration(2, { directoryId: 'new' }), context), { errorCode: 0, nodeId: 2, member: 4 })
-  const own = (id: number, change: object = {}) => decideRegistration({ kind: 'register-broker', nodeId: node(id), member: member(id), body: registration(id, change) }, context)
+  const own = (id: number, change: object = {}) =>
+    decideRegistration({
+      kind: 'register-broker',
+      nodeId: node(id),
+      member: member(id),
+      body: registration(id, change)
+    }, context)
   t.match(own(2), { errorCode: 0, record: undefined })
   t.match(own(2, { host: 'x' }), { errorCode: 0, record: { host: 'x' } })
   t.match(own(2, { name: 'renamed' }), { errorCode: 0, record: { name: 'renamed', nodeId: 2 } })
@@ -165,11 +283,17 @@ t.test('registrations', async t => {
   t.match(own(7), { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID })
   t.match(own(2, { features: { min: 2, max: 2 } }), { errorCode: ErrorCode.UNSUPPORTED_VERSION })
   state.apply(registered(2, { member: member(9), directoryId: 'new' }))
-  t.match(own(2), { errorCode: 0, member: 2, record: { member: 2, directoryId: 'folder-2' } }, 'the earlier folder is put back')
+  t.match(
+    own(2),
+    { errorCode: 0, member: 2, record: { member: 2, directoryId: 'folder-2' } },
+    'the earlier folder is put back'
+  )
   alive = true
   t.match(own(2), { errorCode: ErrorCode.DUPLICATE_RESOURCE }, 'not while the other one runs')
   t.ok(isCurrent(state.brokers.get(node(3)), member(3), registration(3)))
-  for (const change of [{ name: 'x' }, { port: 1 }, { rack: 'a' }, { raftPort: 1 }, { features: { min: 1, max: 2 } }]) t.notOk(isCurrent(state.brokers.get(node(3)), member(3), registration(3, change)))
+  for (const change of [{ name: 'x' }, { port: 1 }, { rack: 'a' }, { raftPort: 1 }, { features: { min: 1, max: 2 } }]) {
+    t.notOk(isCurrent(state.brokers.get(node(3)), member(3), registration(3, change)))
+  }
   t.notOk(isCurrent(undefined, member(3), registration(3)))
   t.notOk(isCurrent(state.brokers.get(node(2)), member(2), registration(2)))
 })
@@ -177,16 +301,34 @@ t.test('registrations', async t => {
 t.test('a founder has its place before it registers, by its folder', async t => {
   const state = new MetadataState(founders(3))
   const context = { state, isHeard: () => false }
-  t.match(decideRegistration({ kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2) }, context), { errorCode: 0, record: { nodeId: 2, member: 2 } })
-  t.match(decideRegistration({ kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2, { directoryId: 'x' }) }, context), { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID })
-  t.match(decideJoin(registration(2, { directoryId: 'new' }), context), { errorCode: 0, nodeId: 2, member: 4 }, 'its disk was erased before')
+  t.match(
+    decideRegistration({ kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2) }, context),
+    { errorCode: 0, record: { nodeId: 2, member: 2 } }
+  )
+  t.match(
+    decideRegistration({
+      kind: 'register-broker',
+      nodeId: node(2),
+      member: member(2),
+      body: registration(2, { directoryId: 'x' })
+    }, context),
+    { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID }
+  )
+  t.match(
+    decideJoin(registration(2, { directoryId: 'new' }), context),
+    { errorCode: 0, nodeId: 2, member: 4 },
+    'its disk was erased before'
+  )
 })
 
 t.test('who votes for the metadata', async t => {
   const state = cluster(5, id => ({ rack: `rack-${id % 2}` }))
   const away = new Set<number>()
   const group = (voters: number[], outgoing: number[] = []) => metadataGroup({
-    state, configuration: { voters: members(...voters), outgoing: members(...outgoing), learners: [] }, count: 3, isAlive: ({ nodeId }: BrokerState) => !away.has(nodeId)
+    state,
+    configuration: { voters: members(...voters), outgoing: members(...outgoing), learners: [] },
+    count: 3,
+    isAlive: ({ nodeId }: BrokerState) => !away.has(nodeId)
   })
   t.same(group([1]), { voters: [1, 2, 3], learners: [4, 5] }, 'another rack first')
   t.same(group([1, 3]), { voters: [1, 3, 2], learners: [4, 5] })
@@ -215,13 +357,20 @@ t.test('moves that are needed: a few at a time, over racks, back to the same nod
   t.same(neededMoves({ state, candidates: candidatesOf(state) }, 10), [])
   state.apply({ kind: 'broker-draining', nodeId: node(1), draining: true })
   const context = () => ({ state, candidates: candidatesOf(state) })
-  t.match(neededMoves(context(), 10), [{ partition: 0, replicas: [2, 3, 5, 1], removing: [1], adding: [2] }, { partition: 2, removing: [1] }])
+  t.match(neededMoves(context(), 10), [
+    { partition: 0, replicas: [2, 3, 5, 1], removing: [1], adding: [2] },
+    { partition: 2, removing: [1] }
+  ])
   t.equal(neededMoves(context(), 10).length, 2)
   t.equal(neededMoves(context(), 1).length, 1)
   t.same(neededMoves(context(), 0), [])
   t.equal(replicasLeft(node(1), state), 2)
   t.equal(brokersNeeded(node(1), state), 3)
-  t.same(neededMoves({ state, candidates: candidatesOf(state, [2, 4]) }, 10).map(({ partition }) => partition), [2], 'one that nobody can take stays')
+  t.same(
+    neededMoves({ state, candidates: candidatesOf(state, [2, 4]) }, 10).map(({ partition }) => partition),
+    [2],
+    'one that nobody can take stays'
+  )
   for (const record of neededMoves(context(), 10)) state.apply(record)
   t.same(neededMoves(context(), 10), [], 'they are on their way')
   t.equal(replicasLeft(node(1), state), 2, 'and not there yet')
@@ -231,8 +380,16 @@ t.test('moves that are needed: a few at a time, over racks, back to the same nod
   t.same(moves.map(({ partition, replicas }) => [partition, replicas]), [[0, [2, 8, 5, 3, 1]], [1, [8, 5, 3]]])
   for (const record of moves) state.apply(record)
   t.same(state.topics.get(topicId(1))!.partitions.map(targetOf).slice(0, 2), [[2, 8, 5], [8, 5]], 'in the same order')
-  t.same(nodesOf(state.topics.get(topicId(1))!.partitions[1]!, state), { replicas: [3, 5], adding: [], removing: [] }, 'to clients nothing moves')
-  t.same(nodesOf(state.topics.get(topicId(1))!.partitions[0]!, state), { replicas: [2, 3, 5, 1], adding: [2], removing: [1] })
+  t.same(
+    nodesOf(state.topics.get(topicId(1))!.partitions[1]!, state),
+    { replicas: [3, 5], adding: [], removing: [] },
+    'to clients nothing moves'
+  )
+  t.same(nodesOf(state.topics.get(topicId(1))!.partitions[0]!, state), {
+    replicas: [2, 3, 5, 1],
+    adding: [2],
+    removing: [1]
+  })
 })
 
 t.test('a node never holds a partition twice, by whichever of its folders', async t => {
@@ -249,7 +406,10 @@ t.test('a founder that has not come yet counts where a level is asked for, as wh
   const state = new MetadataState(founders(3))
   for (const id of [1, 2]) state.apply(registered(id, { features: { min: 1, max: 2 } }))
   t.equal(commonLevel(state), 1)
-  t.match(decideFeature({ level: 2 }, state), { errorCode: ErrorCode.FEATURE_UPDATE_FAILED, errorMessage: /broker 3 has not come yet/ })
+  t.match(decideFeature({ level: 2 }, state), {
+    errorCode: ErrorCode.FEATURE_UPDATE_FAILED,
+    errorMessage: /broker 3 has not come yet/
+  })
   state.apply(registered(3, { features: { min: 1, max: 2 } }))
   t.equal(commonLevel(state), 2)
   t.match(decideFeature({ level: 2 }, state), { errorCode: ErrorCode.NONE })

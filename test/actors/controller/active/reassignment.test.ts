@@ -15,7 +15,9 @@ function partition (...replicas: number[]) {
   const state = new MetadataState(founders(3))
   state.apply(created(1, [replicas]))
   return {
-    get now (): Assignment { return state.topics.get(place.id)!.partitions[0]! },
+    get now (): Assignment {
+      return state.topics.get(place.id)!.partitions[0]!
+    },
     moveTo (...target: number[]): boolean {
       const record = moveTo(place, this.now, members(...target))
       if (record !== undefined) state.apply(record)
@@ -26,8 +28,12 @@ function partition (...replicas: number[]) {
       if (record !== undefined) state.apply(record)
       return record !== undefined
     },
-    arrive (): void { state.apply(arrive(place, this.now)) },
-    get moves (): boolean { return state.movingCount > 0 }
+    arrive (): void {
+      state.apply(arrive(place, this.now))
+    },
+    get moves (): boolean {
+      return state.movingCount > 0
+    }
   }
 }
 
@@ -53,7 +59,11 @@ t.test('a move that goes elsewhere on its way', async t => {
   const p = partition(1, 2, 3)
   p.moveTo(1, 2, 4)
   p.moveTo(1, 2, 5)
-  t.match(p.now, { replicas: [1, 2, 5, 4, 3], adding: [5], removing: [4, 3], origin: [1, 2, 3] }, 'who came on the first way may vote by now: it leaves in order')
+  t.match(
+    p.now,
+    { replicas: [1, 2, 5, 4, 3], adding: [5], removing: [4, 3], origin: [1, 2, 3] },
+    'who came on the first way may vote by now: it leaves in order'
+  )
   p.arrive()
   t.same(p.now.replicas, [1, 2, 5])
 })
@@ -72,7 +82,8 @@ t.test('a move that is taken back', async t => {
 t.test('whatever is asked for in whatever order: nobody vanishes before the end, and going back leads to the beginning', async t => {
   for (let seed = 1; seed <= 200; seed++) {
     const chance = seededChance(seed)
-    const some = (): number[] => [1, 2, 3, 4, 5, 6].toSorted(() => chance.next() - 0.5).slice(0, 1 + Math.floor(chance.next() * 4))
+    const some = (): number[] =>
+      [1, 2, 3, 4, 5, 6].toSorted(() => chance.next() - 0.5).slice(0, 1 + Math.floor(chance.next() * 4))
     const p = partition(...some())
     let settled = p.now.replicas
     let everybody = new Set(settled)
@@ -87,8 +98,10 @@ t.test('whatever is asked for in whatever order: nobody vanishes before the end,
       if (!p.moves) settled = p.now.replicas
       for (const id of targetOf(p.now)) everybody.add(id)
       const { replicas, adding, removing, origin } = p.now
-      const fine = new Set(replicas).size === replicas.length && (p.moves ? [...everybody].every(id => replicas.includes(id)) : true) &&
-        adding.every(id => !settled.includes(id)) && removing.every(id => replicas.includes(id)) && (origin === null) !== p.moves &&
+      const fine = new Set(replicas).size === replicas.length &&
+        (p.moves ? [...everybody].every(id => replicas.includes(id)) : true) &&
+        adding.every(id => !settled.includes(id)) && removing.every(id => replicas.includes(id)) &&
+        (origin === null) !== p.moves &&
         (origin === null || (origin.length === settled.length && origin.every((id, index) => id === settled[index])))
       if (!fine) t.fail(`seed ${seed}, step ${step}: ${JSON.stringify(p.now)} from ${settled.join()}`)
     }
@@ -98,7 +111,11 @@ t.test('whatever is asked for in whatever order: nobody vanishes before the end,
 
 t.test('a move has ended when the leader that knows of it says so, and not before', async t => {
   const p = partition(1, 2, 3)
-  const word = (voters: number[], generation: number, joint = false) => ({ voters: voters as MemberId[], generation, joint })
+  const word = (voters: number[], generation: number, joint = false) => ({
+    voters: voters as MemberId[],
+    generation,
+    joint
+  })
   t.notOk(hasArrived(p.now, word([1, 2, 3], 0)), 'nothing moves')
   p.moveTo(4, 2, 3)
   t.notOk(hasArrived(p.now, word([1, 2, 3], 1)))

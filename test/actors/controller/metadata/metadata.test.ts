@@ -15,7 +15,10 @@ t.setTimeout(600_000)
 type Entries = LogEntries<MetadataRecord, Metadata>
 const empty = (): Entries => new LogEntries(new Metadata(founders(3)))
 
-function history (seed: number, length: number): { readonly entries: Entries, readonly state: MetadataState, readonly batches: readonly Uint8Array[] } {
+function history (
+  seed: number,
+  length: number
+): { readonly entries: Entries, readonly state: MetadataState, readonly batches: readonly Uint8Array[] } {
   const chance = seededChance(seed)
   const entries = empty()
   const { state } = entries.machine
@@ -37,7 +40,12 @@ function history (seed: number, length: number): { readonly entries: Entries, re
 /** The topics that were there each time that another broker's snapshot took their place. */
 function watch ({ machine }: Entries): TopicId[][] {
   const replaced: TopicId[][] = []
-  machine.observer = { applied: () => {}, replaced: before => { replaced.push([...before.keys()]) } }
+  machine.observer = {
+    applied: () => {},
+    replaced: before => {
+      replaced.push([...before.keys()])
+    }
+  }
   return replaced
 }
 
@@ -53,16 +61,28 @@ t.test('a snapshot and what follows it give what the whole log gives', async t =
     for (const batch of whole.batches.slice(50)) opened.apply(batch)
     t.equal(opened.appliedEnd, 60)
     opened.commit(120 as Offset)
-    if (!same(opened.machine.state, whole.state)) t.same(digest(opened.machine.state), digest(whole.state), `seed ${seed}`)
+    if (!same(opened.machine.state, whole.state)) {
+      t.same(digest(opened.machine.state), digest(whole.state), `seed ${seed}`)
+    }
   }
 })
 
 t.test('a snapshot has the form that the first version with snapshots gave it', async t => {
   const { entries, state } = history(1, 60)
   entries.machine.held = () => [[topicId(7), [0, 2]]]
-  const topics = [...state.topics.values()].map(({ id, name, config, configured, partitions }) => [id, name, config, configured, partitions.map(
-    ({ initial, departed, replicas, adding, removing, origin, generation }) => [initial, departed, replicas, adding, removing, origin, generation]
-  )])
+  const topics = [...state.topics.values()].map((
+    { id, name, config, configured, partitions }
+  ) => [
+    id,
+    name,
+    config,
+    configured,
+    partitions.map(
+      (
+        { initial, departed, replicas, adding, removing, origin, generation }
+      ) => [initial, departed, replicas, adding, removing, origin, generation]
+    )
+  ])
   const { topics: _topics, ...rest } = state.tables()
   t.same(entries.snapshot(), encode(['metadata-1', 60, topics, rest, [[topicId(7), [0, 2]]]]))
 })
@@ -75,7 +95,7 @@ t.test('what waits for its commit is in no snapshot', async t => {
   t.equal(entries.appliedEnd, 20)
 })
 
-t.test('another broker\'s snapshot: what was known here is told once, and what waited here is given up', async t => {
+t.test("another broker's snapshot: what was known here is told once, and what waited here is given up", async t => {
   const entries = empty()
   const replaced = watch(entries)
   entries.apply(batchOf([created(1, [[1]])], 0))

@@ -7,7 +7,19 @@ import { encode } from '../../../../src/base/encoding/msgpack.ts'
 import { seededChance } from '../../../../src/base/prng.ts'
 import { buildBatch } from '../../../../src/record/records.ts'
 import { LogEntries } from '../../../../src/replica/log-entries.ts'
-import { batchOf, created, digest, founders, loadsOf, member, members, node, randomRecord, registered, topicId } from '../records.ts'
+import {
+  batchOf,
+  created,
+  digest,
+  founders,
+  loadsOf,
+  member,
+  members,
+  node,
+  randomRecord,
+  registered,
+  topicId
+} from '../records.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -45,7 +57,9 @@ t.test('a log gives the same state wherever it is replayed, also through bytes a
     const before = JSON.stringify(digest(replayed))
     for (const record of readBack(batchOf(records.slice(half)))) copy.apply(record)
     if (JSON.stringify(digest(replayed)) !== before) t.fail(`seed ${seed}: a copy shares what it changes`)
-    if (JSON.stringify(digest(copy)) !== JSON.stringify(digest(state))) t.same(digest(copy), digest(state), `seed ${seed}`)
+    if (JSON.stringify(digest(copy)) !== JSON.stringify(digest(state))) {
+      t.same(digest(copy), digest(state), `seed ${seed}`)
+    }
   }
   t.pass()
 })
@@ -56,8 +70,13 @@ t.test('counts are those of what is there', async t => {
     const counted = loadsOf(state)
     t.same([...state.loadedMembers()].sort((a, b) => a - b), [...counted.keys()].sort((a, b) => a - b), `seed ${seed}`)
     for (const [id, load] of counted) t.same(state.loadOf(id), load, `seed ${seed}, member ${id}`)
-    t.equal(state.partitionCount, [...state.topics.values()].reduce((sum, { partitions }) => sum + partitions.length, 0))
-    const moving = [...state.topics.values()].flatMap(({ partitions }) => partitions).filter(({ origin }) => origin !== null)
+    t.equal(
+      state.partitionCount,
+      [...state.topics.values()].reduce((sum, { partitions }) => sum + partitions.length, 0)
+    )
+    const moving = [...state.topics.values()].flatMap(({ partitions }) => partitions).filter(({ origin }) =>
+      origin !== null
+    )
     t.equal(state.movingCount, moving.length)
   }
 })
@@ -65,14 +84,27 @@ t.test('counts are those of what is there', async t => {
 t.test('a log of a broker that knew no others can be read', async t => {
   // As such brokers wrote them: without assignments, in MessagePack of their own.
   const old = [
-    { kind: 'topic-created', name: 'orders', id: topicId(1), partitions: 2, replicas: 1, config: { 'retention.ms': '1000' } },
+    {
+      kind: 'topic-created',
+      name: 'orders',
+      id: topicId(1),
+      partitions: 2,
+      replicas: 1,
+      config: { 'retention.ms': '1000' }
+    },
     { kind: 'producer-ids-reserved', end: 1000 },
     { kind: 'topic-created', name: 'gone', id: topicId(2), partitions: 1, replicas: 1, config: {} },
     { kind: 'topic-deleted', id: topicId(2) }
   ]
   const state = new MetadataState(founders(1))
-  for (const record of readBack(buildBatch({ records: old.map(record => ({ value: encode(record) })) }))) state.apply(record)
-  t.match(state.topicByName('orders'), { id: topicId(1), config: { 'retention.ms': '1000' }, partitions: [{ replicas: [1], initial: [1] }, { replicas: [1] }] })
+  for (const record of readBack(buildBatch({ records: old.map(record => ({ value: encode(record) })) }))) {
+    state.apply(record)
+  }
+  t.match(state.topicByName('orders'), {
+    id: topicId(1),
+    config: { 'retention.ms': '1000' },
+    partitions: [{ replicas: [1], initial: [1] }, { replicas: [1] }]
+  })
   t.equal(state.topicByName('gone'), undefined)
   t.equal(state.producerIdEnd, 1000)
   t.equal(state.nodeOf(member(1)), 1)
@@ -115,7 +147,15 @@ t.test('who has left a partition is remembered: it comes back as a stranger', as
   const state = new MetadataState(founders(3))
   state.apply(created(1, [[1, 2, 3]]))
   const reassign = (replicas: number[], removing: number[] = []): void => {
-    state.apply({ kind: 'partition-reassigned', id: topicId(1), partition: 0 as never, replicas: members(...replicas), adding: [], removing: members(...removing), ...(removing.length > 0 ? { origin: members(1, 2, 3) } : {}) })
+    state.apply({
+      kind: 'partition-reassigned',
+      id: topicId(1),
+      partition: 0 as never,
+      replicas: members(...replicas),
+      adding: [],
+      removing: members(...removing),
+      ...(removing.length > 0 ? { origin: members(1, 2, 3) } : {})
+    })
   }
   reassign([4, 2, 3, 1], [1])
   t.match(state.topics.get(topicId(1))!.partitions[0], { departed: [], generation: 1 }, 'not before it is gone')

@@ -18,7 +18,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'a row is busy from the append on, not from the pick': {
     changes: [
       ...change('deliveries.ts', 'this.#busy.add(row)\n', '\n'),
-      ...change('deliveries.ts', '      at = writeRecord(', 'if (!this.#busy.has(row)) this.#busy.add(row)\nat = writeRecord(')
+      ...change(
+        'deliveries.ts',
+        '      at = writeRecord(',
+        'if (!this.#busy.has(row)) this.#busy.add(row)\nat = writeRecord('
+      )
     ],
     scenario: 'a cancelled message',
     found: /there is another entry about it/
@@ -29,7 +33,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /is delivered, and there is another entry/
   },
   'a read of an earlier term counts': {
-    changes: change('deliveries.ts', 'if (!this.#open.includes(delivery)) return', 'if (!this.#open.includes(delivery)) return this.#append(delivery, store, wallMs, out)'),
+    changes: change(
+      'deliveries.ts',
+      'if (!this.#open.includes(delivery)) return',
+      'if (!this.#open.includes(delivery)) return this.#append(delivery, store, wallMs, out)'
+    ),
     scenario: 'elected again',
     budget: { tick: 1, lead: 2 },
     found: /is delivered, and there is another entry/
@@ -56,12 +64,20 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /a client was told/
   },
   'a cut log leaves its rows': {
-    changes: change('log-fold.ts', 'if (end >= store.end && firstOffset <= store.end) return false', 'if (end >= 0) return false'),
+    changes: change(
+      'log-fold.ts',
+      'if (end >= store.end && firstOffset <= store.end) return false',
+      'if (end >= 0) return false'
+    ),
     scenario: 'a lost batch',
     found: /./
   },
   'a store that begins anew is not given what the last one was': {
-    changes: change('fresh-entries.ts', 'this.#from = Math.min(end, this.#end)\n    store.passOver(this.#from)', 'store.passOver(Math.min(end, this.#end))'),
+    changes: change(
+      'fresh-entries.ts',
+      'this.#from = Math.min(end, this.#end)\n    store.passOver(this.#from)',
+      'store.passOver(Math.min(end, this.#end))'
+    ),
     scenario: 'a lost batch',
     found: /has other rows than its log says/
   },
@@ -71,12 +87,20 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /only a leader is confirmed/
   },
   'a body that could not be read is not asked for again': {
-    changes: change('deliveries.ts', "out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term: this.#replica.term })", ''),
+    changes: change(
+      'deliveries.ts',
+      "out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term: this.#replica.term })",
+      ''
+    ),
     scenario: 'a body that cannot be read',
     found: /never comes/
   },
   'a half message is decided twice': {
-    changes: change('questions.ts', 'if (this.#busy.has(row)) {', "if (this.#busy.has(row) && action !== 'roll-back') {"),
+    changes: change(
+      'questions.ts',
+      'if (this.#busy.has(row)) {',
+      "if (this.#busy.has(row) && action !== 'roll-back') {"
+    ),
     scenario: 'a half message',
     found: /one entry in flight/
   },
@@ -91,7 +115,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /no body instead of/
   },
   'a message that is carried is known already': {
-    changes: change('store.ts', 'if (type === ControlType.put || type === ControlType.carried) {', 'if (type === ControlType.put || (type === ControlType.carried && rows.find(cursor.id) !== -1)) {'),
+    changes: change(
+      'store.ts',
+      'if (type === ControlType.put || type === ControlType.carried) {',
+      'if (type === ControlType.put || (type === ControlType.carried && rows.find(cursor.id) !== -1)) {'
+    ),
     scenario: 'deleted records',
     found: /has other rows than its log says/
   },
@@ -106,12 +134,20 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /has other rows than its log says/
   },
   'a file of rows begins in the middle of a transaction': {
-    changes: change('store.ts', 'for (const { firstOffset } of this.#open.values()) end = Math.min(end, firstOffset)', ''),
+    changes: change(
+      'store.ts',
+      'for (const { firstOffset } of this.#open.values()) end = Math.min(end, firstOffset)',
+      ''
+    ),
     scenario: 'a transaction and files of rows',
     found: /has other rows than its log says/
   },
   'the rest of a batch leaves its transaction': {
-    changes: change('delayed-batch.ts', 'this.rest = frameKept(batch, ', '{ batch = batch.slice(); batch[22]! &= ~0x10 }\n    if (kept.length > 0) this.rest = frameKept(batch, '),
+    changes: change(
+      'delayed-batch.ts',
+      'this.rest = frameKept(batch, ',
+      '{ batch = batch.slice(); batch[22]! &= ~0x10 }\n    if (kept.length > 0) this.rest = frameKept(batch, '
+    ),
     scenario: 'a transaction',
     found: /the other one is not/
   },

@@ -7,13 +7,31 @@ import { loadPending } from './machine.ts'
 import { explore } from './model.ts'
 import { scenarios } from './scenarios.ts'
 
-const { values } = parseArgs({ options: { more: { type: 'string', default: '1' }, states: { type: 'string', default: '300000' }, scenario: { type: 'string' } } })
+const { values } = parseArgs({
+  options: {
+    more: { type: 'string', default: '1' },
+    states: { type: 'string', default: '300000' },
+    scenario: { type: 'string' }
+  }
+})
 
 for (const [name, scenario] of Object.entries(scenarios)) {
   if (values.scenario !== undefined && values.scenario !== name) continue
-  const budget = Object.fromEntries(Object.entries(scenario.budget).map(([kind, count]) => [kind, count + Number(values.more)]))
-  const { states, transitions, depth, complete, violation } = explore({ ...scenario, Pending: await loadPending(scenario.changes), budget, statesMax: Number(values.states), restEvery: 20 })
-  console.log(`${violation === undefined ? 'ok    ' : 'not ok'}  ${name}: ${states} states, ${transitions} steps, ${depth} deep${complete ? ', all of it' : ''}`)
+  const budget = Object.fromEntries(
+    Object.entries(scenario.budget).map(([kind, count]) => [kind, count + Number(values.more)])
+  )
+  const { states, transitions, depth, complete, violation } = explore({
+    ...scenario,
+    Pending: await loadPending(scenario.changes),
+    budget,
+    statesMax: Number(values.states),
+    restEvery: 20
+  })
+  console.log(
+    `${violation === undefined ? 'ok    ' : 'not ok'}  ${name}: ${states} states, ${transitions} steps, ${depth} deep${
+      complete ? ', all of it' : ''
+    }`
+  )
   if (violation === undefined) continue
   console.log([violation.what, ...violation.trace].map(line => `        ${line}`).join('\n'))
   process.exitCode = 1

@@ -70,7 +70,10 @@ export interface Exploration extends Scenario {
   readonly restEvery: number
 }
 
-export interface Violation { readonly what: string, readonly trace: readonly string[] }
+export interface Violation {
+  readonly what: string
+  readonly trace: readonly string[]
+}
 
 export interface Outcome {
   readonly states: number
@@ -84,7 +87,28 @@ export interface Outcome {
 
 type Act = (site: Site) => void
 type Spent = keyof Budget
-const kinds: readonly Spent[] = ['lead', 'put', 'mixed', 'named', 'transact', 'end', 'cancel', 'reschedule', 'query', 'prepare', 'decide', 'poll', 'tick', 'double', 'deleteRecords', 'unread', 'handOver', 'restart', 'crash', 'lose']
+const kinds: readonly Spent[] = [
+  'lead',
+  'put',
+  'mixed',
+  'named',
+  'transact',
+  'end',
+  'cancel',
+  'reschedule',
+  'query',
+  'prepare',
+  'decide',
+  'poll',
+  'tick',
+  'double',
+  'deleteRecords',
+  'unread',
+  'handOver',
+  'restart',
+  'crash',
+  'lose'
+]
 
 /** A state of a site, and what is seen of it from outside. */
 interface Known {
@@ -111,10 +135,17 @@ interface Known {
   readonly results: Map<string, Result>
 }
 
-interface Result { readonly to: number, readonly told: readonly string[], readonly failure: string | undefined }
+interface Result {
+  readonly to: number
+  readonly told: readonly string[]
+  readonly failure: string | undefined
+}
 
 /** What is committed, batch by batch. */
-interface Committed { readonly batches: readonly number[], readonly truths: readonly Truth[] }
+interface Committed {
+  readonly batches: readonly number[]
+  readonly truths: readonly Truth[]
+}
 
 interface State {
   readonly sites: readonly number[]
@@ -158,31 +189,42 @@ class Explorer {
   run (): Outcome {
     const { budget, statesMax, restEvery, start, sites = 2 } = this.#exploration
     const outcome = (depth: number, complete: boolean, violation?: Outcome['violation']): Outcome => ({
-      states: this.#seen.size, transitions: this.#transitions, depth, siteStates: this.#known.length, complete, violation
+      states: this.#seen.size,
+      transitions: this.#transitions,
+      depth,
+      siteStates: this.#known.length,
+      complete,
+      violation
     })
     const made = Array.from({ length: sites }, (_, i) => this.#number([], this.#make([], i), i))
     let first: State = { sites: made, committed: 0, told: [], left: kinds.map(() => Infinity), puts: 0, index: -1 }
     for (const label of start) {
       const step = this.#steps(first).find(step => step.label === label)
-      if (step === undefined) throw new Error(`no such step: ${label}; but ${this.#steps(first).map(({ label }) => label).join(', ')}`)
+      if (step === undefined) {
+        throw new Error(`no such step: ${label}; but ${this.#steps(first).map(({ label }) => label).join(', ')}`)
+      }
       const next = this.#go(first, step)
       if (typeof next === 'string') return outcome(0, false, { what: next, trace: [...start, label] })
       first = next
     }
     first = { ...first, left: kinds.map(kind => budget[kind] ?? 0) }
     let frontier = [this.#add(first, -1, 'start')!]
-    for (let depth = 0; ; depth++) {
+    for (let depth = 0;; depth++) {
       const next: State[] = []
       for (const state of frontier) {
         for (const step of this.#steps(state)) {
           const to = this.#go(state, step)
           const wrong = typeof to === 'string' ? to : this.#check(to)
-          if (wrong !== undefined) return outcome(depth + 1, false, { what: wrong, trace: [...this.#traceOf(state), step.label] })
+          if (wrong !== undefined) {
+            return outcome(depth + 1, false, { what: wrong, trace: [...this.#traceOf(state), step.label] })
+          }
           const added = this.#add(to as State, state.index, step.label)
           if (added === undefined) continue
           next.push(added)
           const unrest = added.index % restEvery === 0 ? this.#rest(added) : undefined
-          if (unrest !== undefined) return outcome(depth + 1, false, { what: unrest.what, trace: [...this.#traceOf(added), ...unrest.trace] })
+          if (unrest !== undefined) {
+            return outcome(depth + 1, false, { what: unrest.what, trace: [...this.#traceOf(added), ...unrest.trace] })
+          }
         }
         if (this.#seen.size >= statesMax) return outcome(depth + 1, false)
       }
@@ -232,7 +274,11 @@ class Explorer {
       bag: site.bag.map(message => message.kind),
       asks: site.role === 'leader' && site.confirmedRound < site.rounds,
       storeEnd: store?.end ?? 0,
-      rows: store === undefined ? '' : store.end < site.soundFrom || store.end > site.highWatermark ? undefined : site.rows,
+      rows: store === undefined
+        ? ''
+        : store.end < site.soundFrom || store.end > site.highWatermark
+        ? undefined
+        : site.rows,
       busy: site.pending.isDelivering || !site.pending.isIdle,
       isHandingOver: site.isHandingOver,
       results: new Map()
@@ -274,9 +320,21 @@ class Explorer {
     const sites = state.sites.with(step.site, to)
     const { spent } = step
     const left = spent === undefined ? state.left : state.left.map((count, i) => kinds[i] === spent ? count - 1 : count)
-    const committed = step.commits === undefined ? state.committed : this.#commit(this.#known[to]!.log.slice(0, step.commits))
+    const committed = step.commits === undefined
+      ? state.committed
+      : this.#commit(this.#known[to]!.log.slice(0, step.commits))
     if (typeof committed === 'string') return committed
-    return { sites, committed, told: told.length === 0 ? state.told : [...new Set([...state.told, ...told])].sort(), left, puts: state.puts + Number(spent === 'put' || spent === 'mixed' || spent === 'named' || spent === 'transact' || spent === 'prepare'), index: state.index }
+    return {
+      sites,
+      committed,
+      told: told.length === 0 ? state.told : [...new Set([...state.told, ...told])].sort(),
+      left,
+      puts: state.puts +
+        Number(
+          spent === 'put' || spent === 'mixed' || spent === 'named' || spent === 'transact' || spent === 'prepare'
+        ),
+      index: state.index
+    }
   }
 
   #commit (batches: readonly number[]): number | string {
@@ -309,11 +367,15 @@ class Explorer {
     const holdsAll = ({ log }: Known): boolean => committed.every((batch, i) => log[i] === batch)
     for (const [at, site] of sites.entries()) {
       const name = at + 1
-      const add = (label: string, act: Act, spent?: Spent): void => { if (spent === undefined || may(spent)) steps.push({ label: `${name} ${label}`, site: at, act, spent }) }
+      const add = (label: string, act: Act, spent?: Spent): void => {
+        if (spent === undefined || may(spent)) steps.push({ label: `${name} ${label}`, site: at, act, spent })
+      }
       for (const [i, kind] of site.bag.entries()) {
         add(`gets ${kind} ${i}`, site => site.receive(i))
         add(`gets ${kind} ${i}, and will again`, site => site.receive(i, 'again'), 'double')
-        if (kind === 'pending-bodies-read') add(`gets ${kind} ${i}, unread`, site => site.receive(i, 'unread'), 'unread')
+        if (kind === 'pending-bodies-read') {
+          add(`gets ${kind} ${i}, unread`, site => site.receive(i, 'unread'), 'unread')
+        }
       }
       if (at === leader) {
         if (committed.length < site.log.length) steps.push(this.#commitStep(at, site, committed.length))
@@ -358,7 +420,9 @@ class Explorer {
       add('crashes', site => site.restart(false), 'crash')
       const other = sites[1 - at]
       const end = truthEnd(this.#batches, site.log, site.log.length - 1)
-      if (site.log.length > site.gone && (site.log.length > committed.length || (other !== undefined && holdsAll(other)))) add(`loses ${end}`, site => site.cut(end), 'lose')
+      if (
+        site.log.length > site.gone && (site.log.length > committed.length || (other !== undefined && holdsAll(other)))
+      ) add(`loses ${end}`, site => site.cut(end), 'lose')
     }
     return steps
   }
@@ -378,14 +442,22 @@ class Explorer {
     if (same < leader.gone) {
       const gone = leader.log.slice(0, leader.gone).map(batch => this.#batches[batch]!)
       const end = truthEnd(this.#batches, leader.log, committed)
-      return add(`begins anew with ${leader.term}: ${leader.log.slice(0, leader.gone).join(' ')}, ${end}`, site => site.reset(leader.term as Term, gone, leader.snapshot, end))
+      return add(
+        `begins anew with ${leader.term}: ${leader.log.slice(0, leader.gone).join(' ')}, ${end}`,
+        site => site.reset(leader.term as Term, gone, leader.snapshot, end)
+      )
     }
     const next = leader.log[same]
     const cut = truthEnd(this.#batches, site.log, same)
     const highWatermark = truthEnd(this.#batches, leader.log, Math.min(committed, next === undefined ? same : same + 1))
-    if (next === undefined && same === site.log.length && highWatermark <= site.highWatermark && site.term === leader.term) return
+    if (
+      next === undefined && same === site.log.length && highWatermark <= site.highWatermark && site.term === leader.term
+    ) return
     const batch = next === undefined ? undefined : this.#batches[next]!
-    add(`hears of ${leader.term}: ${cut} ${next ?? ''} ${highWatermark}`, site => site.hear(leader.term as Term, cut, batch, highWatermark))
+    add(
+      `hears of ${leader.term}: ${cut} ${next ?? ''} ${highWatermark}`,
+      site => site.hear(leader.term as Term, cut, batch, highWatermark)
+    )
   }
 
   // ---- what must hold
@@ -398,7 +470,9 @@ class Explorer {
     for (const [at, number] of state.sites.entries()) {
       const { storeEnd, rows } = this.#known[number]!
       const truth = truths.findLast(({ end }) => end <= storeEnd)!
-      if (rows !== undefined && rows !== openOf(truth)) wrong ??= `${at + 1} has other rows than its log says: ${rows} instead of ${openOf(truth)}`
+      if (rows !== undefined && rows !== openOf(truth)) {
+        wrong ??= `${at + 1} has other rows than its log says: ${rows} instead of ${openOf(truth)}`
+      }
     }
     for (const one of state.told) wrong ??= lieOf(one, truths.at(-1)!)
     this.#checked.set(key, wrong)
@@ -416,7 +490,8 @@ class Explorer {
       keys.push(key)
       const steps = this.#steps(state)
       const leader = this.#leaderOf(state.sites.map(number => this.#known[number]!))
-      let step = steps.find(({ spent }) => spent === undefined) ?? steps.find(({ spent }) => leader === -1 && spent === 'lead') ?? steps.find(({ spent }) => spent === 'end')
+      let step = steps.find(({ spent }) => spent === undefined) ??
+        steps.find(({ spent }) => leader === -1 && spent === 'lead') ?? steps.find(({ spent }) => spent === 'end')
       if (step === undefined) {
         const what = this.#unrestOf(state)
         if (what === undefined) break
@@ -441,17 +516,24 @@ class Explorer {
   }
 }
 
-const truthEnd = (batches: readonly Uint8Array[], log: readonly number[], count: number): number => count <= 0 ? 0 : nextOffsetOf(batches[log[count - 1]!]!, 0)
+const truthEnd = (batches: readonly Uint8Array[], log: readonly number[], count: number): number =>
+  count <= 0 ? 0 : nextOffsetOf(batches[log[count - 1]!]!, 0)
 
 function isInTransaction (batches: readonly Uint8Array[]): boolean {
-  const last = batches.findLast(batch => isTransactional(batch, 0) || (hiddenTypeOf(batch, 0) === ControlType.put && (batch[hiddenValueAt(batch, 0) + 1]! & transactionFlag) !== 0))
+  const last = batches.findLast(batch =>
+    isTransactional(batch, 0) ||
+    (hiddenTypeOf(batch, 0) === ControlType.put && (batch[hiddenValueAt(batch, 0) + 1]! & transactionFlag) !== 0)
+  )
   return last !== undefined && !isMarker(last, 0)
 }
 
-const idsOf = (told: readonly string[]): number[] => told.filter(one => one.startsWith('stored')).map(one => Number(one.split(' ')[1]))
+const idsOf = (told: readonly string[]): number[] =>
+  told.filter(one => one.startsWith('stored')).map(one => Number(one.split(' ')[1]))
 
 function openOf ({ messages }: Truth): string {
-  return [...messages].filter(([, message]) => isOpen(message)).map(([id, { dues, text, fate, attempts }]) => describe(id, dues.at(-1)!, text, fate, attempts)).sort().join('; ')
+  return [...messages].filter(([, message]) => isOpen(message)).map(([id, { dues, text, fate, attempts }]) =>
+    describe(id, dues.at(-1)!, text, fate, attempts)
+  ).sort().join('; ')
 }
 
 /** Whether a client was told something that the log does not say. */
@@ -460,8 +542,10 @@ function lieOf (told: string, { messages }: Truth): string | undefined {
   const detail = rest.join(' ')
   const message = messages.get(Number(id))
   const isTrue = message !== undefined && (
-    (what === 'stored' && message.text === detail) || (what === 'unknown' && message.producerId !== -1) || (what === 'due' && message.dues.includes(Number(detail))) ||
-    (what === message.fate.replace(' ', '-') && (detail === '' || message.deliveredOffset === Number(detail))))
+    (what === 'stored' && message.text === detail) || (what === 'unknown' && message.producerId !== -1) ||
+    (what === 'due' && message.dues.includes(Number(detail))) ||
+    (what === message.fate.replace(' ', '-') && (detail === '' || message.deliveredOffset === Number(detail)))
+  )
   return isTrue ? undefined : `a client was told: ${told}`
 }
 

@@ -23,7 +23,11 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   'cancelled and rescheduled': { sites: 1, start: led, budget: { put: 1, reschedule: 1, cancel: 1, tick: 2 } },
 
   /** While one of two is delivered, the other may be cancelled, and a third one get the number of its row. */
-  'a number used again': { sites: 1, start: [...put, '1 puts b', '1 commits 3', '1 clock'], budget: { put: 1, cancel: 1 } },
+  'a number used again': {
+    sites: 1,
+    start: [...put, '1 puts b', '1 commits 3', '1 clock'],
+    budget: { put: 1, cancel: 1 }
+  },
 
   'a question': { start: put, budget: { query: 1, lead: 1, tick: 1 } },
 
@@ -40,15 +44,26 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   /** Its messages may come once that is committed, whether they were due before or not. */
   'a transaction': { sites: 1, start: led, budget: { transact: 1, end: 1, tick: 1, lead: 1 } },
 
-  'a transaction and two leaders': { start: [...led, '1 puts a, mixed, in a transaction'], budget: { end: 1, lead: 1 } },
+  'a transaction and two leaders': {
+    start: [...led, '1 puts a, mixed, in a transaction'],
+    budget: { end: 1, lead: 1 }
+  },
 
   /** Its own id is taken until it ends, and free again after an abort. */
-  'an own id in a transaction': { sites: 1, start: [...led, '1 puts a, in a transaction'], budget: { named: 1, transact: 1, end: 1, query: 1, cancel: 1 } },
+  'an own id in a transaction': {
+    sites: 1,
+    start: [...led, '1 puts a, in a transaction'],
+    budget: { named: 1, transact: 1, end: 1, query: 1, cancel: 1 }
+  },
 
   /** Files of rows are written and read while a transaction is open. */
   'a transaction and files of rows': {
     changes: [
-      { file: 'log-fold.ts', find: 'this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)', replace: 'this.#bytes > 0' },
+      {
+        file: 'log-fold.ts',
+        find: 'this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)',
+        replace: 'this.#bytes > 0'
+      },
       { file: 'rows-file.ts', find: 'const stepRows = 8192', replace: 'const stepRows = 1' }
     ],
     sites: 1,
@@ -57,13 +72,21 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   },
 
   /** The files with its messages stay, and are emptied only when it has ended. */
-  'deleted records of a transaction': { hasSmallFiles: true, start: [...led, '1 puts a, mixed, in a transaction', '1 gets pending-rows-read 0', '1 commits 2', '1 commits 4'], budget: { end: 1, deleteRecords: 2 } },
+  'deleted records of a transaction': {
+    hasSmallFiles: true,
+    start: [...led, '1 puts a, mixed, in a transaction', '1 gets pending-rows-read 0', '1 commits 2', '1 commits 4'],
+    budget: { end: 1, deleteRecords: 2 }
+  },
 
   /** The first decision stands. */
   'a half message': { sites: 1, start: prepared, budget: { decide: 2, poll: 1, tick: 1 } },
 
   /** Its producer is asked as often as it may be, and then nobody but an operator decides. */
-  'a half message in doubt': { sites: 1, start: [...prepared, '1 clock', '1 is polled'], budget: { decide: 1, poll: 1, tick: 1 } },
+  'a half message in doubt': {
+    sites: 1,
+    start: [...prepared, '1 clock', '1 is polled'],
+    budget: { decide: 1, poll: 1, tick: 1 }
+  },
 
   'a half message and two leaders': { start: led, budget: { prepare: 1, decide: 1, lead: 1 } },
 
@@ -84,7 +107,11 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   /** Files of rows are written all the time, a row in a step, while the store goes on. */
   'files of rows': {
     changes: [
-      { file: 'log-fold.ts', find: 'this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)', replace: 'this.#bytes > 0' },
+      {
+        file: 'log-fold.ts',
+        find: 'this.#bytes >= Math.max(foldLimits.fileEveryBytes, foldLimits.fileTimes * this.#fileBytes)',
+        replace: 'this.#bytes > 0'
+      },
       { file: 'rows-file.ts', find: 'const stepRows = 8192', replace: 'const stepRows = 1' }
     ],
     sites: 1,
@@ -95,11 +122,19 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   /** Files go, or are emptied of the few messages in them; a log that ends before the leader's begins, begins anew. */
   'deleted records': { hasSmallFiles: true, start: put, budget: { deleteRecords: 3, lead: 1 } },
 
-  'deleted records of one': { hasSmallFiles: true, sites: 1, start: put, budget: { tick: 1, cancel: 1, deleteRecords: 2, crash: 1 } },
+  'deleted records of one': {
+    hasSmallFiles: true,
+    sites: 1,
+    start: put,
+    budget: { tick: 1, cancel: 1, deleteRecords: 2, crash: 1 }
+  },
 
   /** What one disk loses may have been committed, and in the store. */
   'a lost batch': { start: put, budget: { tick: 1, lose: 1, lead: 1 } },
 
   /** It is lost while a start reads the file of rows, and comes again elsewhere. */
-  'a batch lost at a start': { start: [...put, '2 hears of 1: 0 0 1', '2 hears of 1: 1 1 2', '2 gets pending-rows-read 0'], budget: { restart: 1, lose: 1, put: 1 } }
+  'a batch lost at a start': {
+    start: [...put, '2 hears of 1: 0 0 1', '2 hears of 1: 1 1 2', '2 gets pending-rows-read 0'],
+    budget: { restart: 1, lose: 1, put: 1 }
+  }
 }

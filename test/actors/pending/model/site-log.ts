@@ -4,11 +4,19 @@ import type { ReadPlan } from '../../../../src/log/read-plan.ts'
 import type { PendingLog } from '../../../../src/actors/pending/ports.ts'
 import { nextOffsetOf, stamp } from '../../../../src/record/record-batch.ts'
 
-interface LogFile { readonly base: Offset, readonly batches: Uint8Array[] }
+interface LogFile {
+  readonly base: Offset
+  readonly batches: Uint8Array[]
+}
 type RowsFile = Parameters<PendingLog['saveLastRows']>[0]
 
 /** Comes true at once: in the model only messages are late. */
-const atOnce = <T>(value: T): Promise<T> => ({ then: (done: (value: T) => unknown) => { done(value) } }) as unknown as Promise<T>
+const atOnce = <T>(value: T): Promise<T> =>
+  ({
+    then: (done: (value: T) => unknown) => {
+      done(value)
+    }
+  }) as unknown as Promise<T>
 const sizeOf = (batches: readonly Uint8Array[]): number => batches.reduce((sum, { length }) => sum + length, 0)
 
 export interface SiteLogOptions {
@@ -34,23 +42,41 @@ export class SiteLog implements PendingLog {
   }
 
   /** All that it ever had and was not cut. */
-  get batches (): Uint8Array[] { return [...this.#gone, ...this.#files.flatMap(({ batches }) => batches)] }
-  get goneCount (): number { return this.#gone.length }
-  get firstOffset (): Offset { return this.#files[0]!.base }
+  get batches (): Uint8Array[] {
+    return [...this.#gone, ...this.#files.flatMap(({ batches }) => batches)]
+  }
+  get goneCount (): number {
+    return this.#gone.length
+  }
+  get firstOffset (): Offset {
+    return this.#files[0]!.base
+  }
   get logEndOffset (): Offset {
     const { base, batches } = this.#files.at(-1)!
     return batches.length === 0 ? base : nextOffsetOf(batches.at(-1)!, 0) as Offset
   }
 
-  get durableEndOffset (): Offset { return this.logEndOffset }
-  get syncedEndOffset (): Offset { return this.logEndOffset }
-  get bytes (): number { return this.segments.reduce((sum, { size }) => sum + size, 0) }
-  get segments (): PendingLog['segments'] { return this.#files.map(({ base, batches }) => ({ base, size: sizeOf(batches) })) }
-  get readableSegments (): PendingLog['segments'] { return this.segments.filter(({ base, size }) => size > 0 && base >= this.logStartOffset) }
+  get durableEndOffset (): Offset {
+    return this.logEndOffset
+  }
+  get syncedEndOffset (): Offset {
+    return this.logEndOffset
+  }
+  get bytes (): number {
+    return this.segments.reduce((sum, { size }) => sum + size, 0)
+  }
+  get segments (): PendingLog['segments'] {
+    return this.#files.map(({ base, batches }) => ({ base, size: sizeOf(batches) }))
+  }
+  get readableSegments (): PendingLog['segments'] {
+    return this.segments.filter(({ base, size }) => size > 0 && base >= this.logStartOffset)
+  }
 
   append (batch: Uint8Array, term: Term): void {
     const offset = this.logEndOffset
-    if (this.#options.hasSmallFiles === true && this.#files.at(-1)!.batches.length > 0) this.#files.push({ base: offset, batches: [] })
+    if (this.#options.hasSmallFiles === true && this.#files.at(-1)!.batches.length > 0) {
+      this.#files.push({ base: offset, batches: [] })
+    }
     const { base, batches } = this.#files.at(-1)!
     const copy = new Uint8Array(batch)
     stamp(copy, 0, offset, term)
@@ -61,7 +87,9 @@ export class SiteLog implements PendingLog {
   /** What comes next goes into another file: so bodies stand elsewhere when they come again. */
   cut (end: Offset): void {
     this.#files = this.#files.filter(({ base }) => base < end)
-    for (const { batches } of this.#files) while (batches.length > 0 && nextOffsetOf(batches.at(-1)!, 0) > end) batches.pop()
+    for (const { batches } of this.#files) {
+      while (batches.length > 0 && nextOffsetOf(batches.at(-1)!, 0) > end) batches.pop()
+    }
     this.#files.push({ base: end, batches: [] })
     if (this.rows !== undefined && this.rows.offset > end) this.rows = undefined
   }
@@ -69,7 +97,9 @@ export class SiteLog implements PendingLog {
   /** Clients get nothing below `start` any more; files below `needed` go. */
   deleteBefore (start: Offset, needed: number): void {
     this.logStartOffset = start
-    while (this.#files.length > 1 && this.#files[1]!.base <= Math.min(start, needed)) this.#gone.push(...this.#files.shift()!.batches)
+    while (this.#files.length > 1 && this.#files[1]!.base <= Math.min(start, needed)) {
+      this.#gone.push(...this.#files.shift()!.batches)
+    }
   }
 
   /** It begins anew behind what another log has lost. */
@@ -87,8 +117,25 @@ export class SiteLog implements PendingLog {
     const last = batches.findLastIndex(batch => nextOffsetOf(batch, 0) <= endOffset)
     const position = sizeOf(batches.slice(0, first))
     const wanted = batches.slice(first, last + 1)
-    const plan = { segmentBase: base, position, bytes: sizeOf(wanted), offset, endOffset, highWatermark: endOffset, memory: this.#options.isCold === true ? undefined : Buffer.concat(wanted) }
-    return { ...plan, fileId: 1, version: 1, indexed: true, hot: true, visibleOnly: false, aborted: [], fillerTerm: undefined }
+    const plan = {
+      segmentBase: base,
+      position,
+      bytes: sizeOf(wanted),
+      offset,
+      endOffset,
+      highWatermark: endOffset,
+      memory: this.#options.isCold === true ? undefined : Buffer.concat(wanted)
+    }
+    return {
+      ...plan,
+      fileId: 1,
+      version: 1,
+      indexed: true,
+      hot: true,
+      visibleOnly: false,
+      aborted: [],
+      fillerTerm: undefined
+    }
   }
 
   /** What the file has there now; undefined: there is no such file. */
@@ -97,9 +144,15 @@ export class SiteLog implements PendingLog {
     return file === undefined ? undefined : Buffer.concat(file.batches).subarray(position, position + count)
   }
 
-  freeBytes (): Promise<number> { return atOnce(Infinity) }
-  newestRows (): ReturnType<PendingLog['newestRows']> { return atOnce(this.rows) }
-  saveRows (rows: RowsFile): void { this.rows = rows }
+  freeBytes (): Promise<number> {
+    return atOnce(Infinity)
+  }
+  newestRows (): ReturnType<PendingLog['newestRows']> {
+    return atOnce(this.rows)
+  }
+  saveRows (rows: RowsFile): void {
+    this.rows = rows
+  }
   saveLastRows (rows: RowsFile): Promise<void> {
     this.rows = rows
     return atOnce(undefined)

@@ -22,7 +22,7 @@ import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { SiteLog, type SiteLogOptions } from './site-log.ts'
 import { bodyText, describe } from './truth.ts'
 
-export type PendingClass = new (options: PendingOptions) => Pending
+export type PendingClass = new(options: PendingOptions) => Pending
 
 const groupName = 'g'
 const wheelId = 2 as ActorId
@@ -35,8 +35,16 @@ export const clockStepMs = 10
 
 const limits = { delayMsMax: 1000, pendingRowsMax: 100, halfTimeoutMs: delayMs, halfCheckMs: delayMs, halfChecksMax: 1 }
 
-interface WaitingPut { readonly text: string, readonly baseOffset: number, readonly end: number }
-interface Question { readonly action: PendingAsk['action'] | 'poll', readonly offset: number, readonly hasEnded: boolean }
+interface WaitingPut {
+  readonly text: string
+  readonly baseOffset: number
+  readonly end: number
+}
+interface Question {
+  readonly action: PendingAsk['action'] | 'poll'
+  readonly offset: number
+  readonly hasEnded: boolean
+}
 
 export class Site implements PendingReplica {
   readonly #Pending: PendingClass
@@ -86,15 +94,27 @@ export class Site implements PendingReplica {
       if (rows.state(row) === 0) continue
       const { segment, position, bytes } = rows.place(row)
       const body = this.log.readFile(segment, position, bytes)
-      found.push(describe(rows.id(row), rows.due(row), body !== undefined && isBody(body) ? bodyText(body) : 'no body', rows.state(row), rows.rare(row).attempts))
+      found.push(
+        describe(
+          rows.id(row),
+          rows.due(row),
+          body !== undefined && isBody(body) ? bodyText(body) : 'no body',
+          rows.state(row),
+          rows.rare(row).attempts
+        )
+      )
     }
     return found.sort().join('; ')
   }
 
   // ---- what the replica says
 
-  get established (): boolean { return this.role === 'leader' && this.highWatermark > this.termStart }
-  get canAppend (): boolean { return this.role === 'leader' }
+  get established (): boolean {
+    return this.role === 'leader' && this.highWatermark > this.termStart
+  }
+  get canAppend (): boolean {
+    return this.role === 'leader'
+  }
 
   get confirmedRound (): number {
     if (this.role !== 'leader') throw new Error('only a leader is confirmed')
@@ -223,13 +243,25 @@ export class Site implements PendingReplica {
     const headers = [{ key: 'ringmq-delay-ms', value: String(delayMs) }]
     if (ownId !== '') headers.push({ key: 'ringmq-delay-id', value: ownId })
     const later = { value: isMixed ? `${text} later` : text, headers }
-    const records = buildBatch({ records: isMixed ? [{ value: `${text} now` }, later] : [later], timestamp: this.nowMs, ...isPart ? { attributes: 0x10, baseSequence: 0, ...producer } : {} })
+    const records = buildBatch({
+      records: isMixed ? [{ value: `${text} now` }, later] : [later],
+      timestamp: this.nowMs,
+      ...isPart ? { attributes: 0x10, baseSequence: 0, ...producer } : {}
+    })
     this.#take(records, later.value, isMixed ? 1 : 0)
   }
 
   /** The transaction's marker comes. */
   endTransaction (isCommit: boolean): void {
-    this.append(markerBatch({ producerId: producer.producerId, epoch: producer.producerEpoch, number: 1, isCommit, coordinatorTerm: 1 }, this.nowMs))
+    this.append(
+      markerBatch({
+        producerId: producer.producerId,
+        epoch: producer.producerEpoch,
+        number: 1,
+        isCommit,
+        coordinatorTerm: 1
+      }, this.nowMs)
+    )
     this.#advance()
   }
 
@@ -251,7 +283,13 @@ export class Site implements PendingReplica {
   ask (action: PendingAsk['action'], offset: number, hasEnded: boolean): void {
     const correlation = ++this.#correlation
     this.questions.set(correlation, { action, offset, hasEnded })
-    this.pending.ask({ kind: 'pending-ask', replyTo: clientId, correlation, action, messages: [{ offset, ownId: null, dueMs: this.nowMs + clockStepMs + delayMs }] }, this.#out)
+    this.pending.ask({
+      kind: 'pending-ask',
+      replyTo: clientId,
+      correlation,
+      action,
+      messages: [{ offset, ownId: null, dueMs: this.nowMs + clockStepMs + delayMs }]
+    }, this.#out)
     this.#endTurns()
   }
 
@@ -275,7 +313,9 @@ export class Site implements PendingReplica {
 
   #take (records: Uint8Array, text: string, index: number, prepares = false): void {
     const taken = this.pending.take(records, prepares, limits, this.nowMs, this.#out)!
-    if (taken.errorCode === ErrorCode.NONE) this.puts.push({ text, baseOffset: taken.baseOffset + index, end: taken.endOffset })
+    if (taken.errorCode === ErrorCode.NONE) {
+      this.puts.push({ text, baseOffset: taken.baseOffset + index, end: taken.endOffset })
+    }
     this.#advance()
   }
 
@@ -288,8 +328,16 @@ export class Site implements PendingReplica {
       wallMs: now => now,
       metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {} },
       reads: {
-        batches: ({ segmentBase, position, bytes }, _bytesMax, done) => done(this.log.readFile(segmentBase, position, bytes), position),
-        pieces: ({ segmentBase }, pieces, done) => done(Buffer.concat(pieces.map(({ position, bytes }) => this.log.readFile(segmentBase, position, bytes) ?? Buffer.alloc(bytes)))),
+        batches: ({ segmentBase, position, bytes }, _bytesMax, done) =>
+          done(this.log.readFile(segmentBase, position, bytes), position),
+        pieces: ({ segmentBase }, pieces, done) =>
+          done(
+            Buffer.concat(
+              pieces.map(({ position, bytes }) =>
+                this.log.readFile(segmentBase, position, bytes) ?? Buffer.alloc(bytes)
+              )
+            )
+          ),
         closeFiles: () => {}
       },
       share: new TurnShare(() => this.#turn, 1)
@@ -367,8 +415,13 @@ export class Site implements PendingReplica {
       timer: (_delayMs, message) => this.bag.push(message as Message as PendingEvent),
       tick: () => 0,
       cancel: () => {},
-      turnEnd: () => { this.#turnEnds = true },
-      effect: effect => effect.run(message => { this.bag.push(message as Message as PendingEvent) })
+      turnEnd: () => {
+        this.#turnEnds = true
+      },
+      effect: effect =>
+        effect.run(message => {
+          this.bag.push(message as Message as PendingEvent)
+        })
     }
   }
 }

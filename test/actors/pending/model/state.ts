@@ -11,22 +11,67 @@ type Fields = Readonly<Record<string, unknown>>
 
 /** The site itself and what it was made with, memory that is written before it is read, and what is only counted. */
 const passedOver: ReadonlySet<string> = new Set([
-  '_options', '_replica', '_reads', '_metrics', '_out', 'watcher', 'correlation', '_batch', '_cursor', '_messages', '_watch',
-  '_bytes', '_fileBytes', '_fileRows', '_stale', '_delivered', '_cancelled', 'failed',
-  'appendedBytes', 'takenBytes', 'inFlightBytes', 'window', '_log', '_seenFirst', '_seenStart', '_seenEnd'
+  '_options',
+  '_replica',
+  '_reads',
+  '_metrics',
+  '_out',
+  'watcher',
+  'correlation',
+  '_batch',
+  '_cursor',
+  '_messages',
+  '_watch',
+  '_bytes',
+  '_fileBytes',
+  '_fileRows',
+  '_stale',
+  '_delivered',
+  '_cancelled',
+  'failed',
+  'appendedBytes',
+  'takenBytes',
+  'inFlightBytes',
+  'window',
+  '_log',
+  '_seenFirst',
+  '_seenStart',
+  '_seenEnd'
 ])
 
 export function stateOf (site: Site): string {
-  const { log, state, pending, role, term, highWatermark, termStart, rounds, isHandingOver, nowMs, bag, wheel, puts, questions, soundFrom } = site
+  const {
+    log,
+    state,
+    pending,
+    role,
+    term,
+    highWatermark,
+    termStart,
+    rounds,
+    isHandingOver,
+    nowMs,
+    bag,
+    wheel,
+    puts,
+    questions,
+    soundFrom
+  } = site
   const parts = [
-    `${role} ${term} ${highWatermark} ${termStart} ${rounds} ${role === 'leader' ? site.confirmedRound : isHandingOver} ${nowMs} ${soundFrom} ${state.pendingFrom}`,
-    ...log.batches.map(textOf), JSON.stringify([log.segments, log.logStartOffset, state.bodiesFrom, site.startSoundFrom]), log.rows === undefined ? '' : textOf(log.rows.bytes), JSON.stringify([wheel, puts, [...questions.values()]])
+    `${role} ${term} ${highWatermark} ${termStart} ${rounds} ${
+      role === 'leader' ? site.confirmedRound : isHandingOver
+    } ${nowMs} ${soundFrom} ${state.pendingFrom}`,
+    ...log.batches.map(textOf),
+    JSON.stringify([log.segments, log.logStartOffset, state.bodiesFrom, site.startSoundFrom]),
+    log.rows === undefined ? '' : textOf(log.rows.bytes),
+    JSON.stringify([wheel, puts, [...questions.values()]])
   ]
   write({ pending, bag }, parts, new Map())
   return parts.join('\n')
 }
 
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+const textOf = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 
 function write (value: unknown, parts: string[], seen: Map<object, number>): void {
   if (typeof value === 'function') parts.push('f')
@@ -43,15 +88,24 @@ function write (value: unknown, parts: string[], seen: Map<object, number>): voi
       parts.push('[')
       for (const one of value) write(one, parts, seen)
       parts.push(']')
-    } else for (const [key, field] of Object.entries(value as Fields)) if (!passedOver.has(key)) write(field, parts, seen)
+    } else {
+      for (const [key, field] of Object.entries(value as Fields)) if (!passedOver.has(key)) write(field, parts, seen)
+    }
   }
 }
 
 /** The numbers that ended rows leave are given out again in their order. */
 function writeRows (rows: Rows, parts: string[]): void {
-  const { _free: free, _positions: positions } = rows as unknown as { readonly _free: number, readonly _positions: Uint32Array }
+  const { _free: free, _positions: positions } = rows as unknown as {
+    readonly _free: number
+    readonly _positions: Uint32Array
+  }
   parts.push(`${free}`)
   for (let row = 0; row < rows.end; row++) {
-    parts.push(rows.state(row) === 0 ? `${positions[row]}` : JSON.stringify([rows.id(row), rows.due(row), rows.state(row), rows.rare(row), rows.place(row)]))
+    parts.push(
+      rows.state(row) === 0
+        ? `${positions[row]}`
+        : JSON.stringify([rows.id(row), rows.due(row), rows.state(row), rows.rare(row), rows.place(row)])
+    )
   }
 }

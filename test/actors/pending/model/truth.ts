@@ -8,7 +8,17 @@ import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../../../s
 import { RowState } from '../../../../src/pending/rows.ts'
 import { ControlType } from '../../../../src/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../../../src/record/hidden-batch.ts'
-import { baseOffsetOf, baseTimestampOf, batchHeaderBytes, isControl, isTransactional, leaderEpochOf, nextOffsetOf, producerIdOf, recordCountOf } from '../../../../src/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  baseTimestampOf,
+  batchHeaderBytes,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  nextOffsetOf,
+  producerIdOf,
+  recordCountOf
+} from '../../../../src/record/record-batch.ts'
 import { readRecords } from '../../../../src/record/records.ts'
 import { isMarker, markerOf } from '../../../../src/record/transaction-marker.ts'
 
@@ -40,9 +50,15 @@ export interface Truth {
 }
 
 /** Nobody has decided what becomes of it. */
-export const isOpen = ({ fate }: Message): boolean => fate === 'open' || fate === 'waiting' || fate === 'prepared' || fate === 'in doubt'
+export const isOpen = ({ fate }: Message): boolean =>
+  fate === 'open' || fate === 'waiting' || fate === 'prepared' || fate === 'in doubt'
 
-const fateOf: Readonly<Record<number, Fate>> = { [RowState.waiting]: 'waiting', [RowState.prepared]: 'prepared', [RowState.inDoubt]: 'in doubt', [RowState.open]: 'open' }
+const fateOf: Readonly<Record<number, Fate>> = {
+  [RowState.waiting]: 'waiting',
+  [RowState.prepared]: 'prepared',
+  [RowState.inDoubt]: 'in doubt',
+  [RowState.open]: 'open'
+}
 
 /** A message that is open, in words. */
 export const describe = (id: number, due: number, text: string, state: number | Fate, attempts: number): string => {
@@ -79,13 +95,19 @@ export function after (truth: Truth, batch: Uint8Array): Truth | string {
   }
   if (isMarker(batch, 0)) {
     const { producerId, isCommit } = markerOf(batch)
-    for (const [id, message] of messages) if (message.fate === 'open' && message.producerId === producerId) messages.set(id, { ...message, fate: isCommit ? 'waiting' : 'aborted' })
+    for (const [id, message] of messages) {
+      if (message.fate === 'open' && message.producerId === producerId) {
+        messages.set(id, { ...message, fate: isCommit ? 'waiting' : 'aborted' })
+      }
+    }
   }
   if (!isControl(batch, 0)) {
     const isPart = counts && (joined[hiddenValueAt(joined, 0) + 1]! & transactionFlag) !== 0
     if (isPart !== isTransactional(batch, 0)) return 'a part of a batch is in a transaction, and the other one is not'
     const records = [...readRecords(batch.subarray(batchHeaderBytes), recordCountOf(batch, 0))]
-    if (delivered.length > 0 && delivered.length !== records.length) return 'a delivery has other messages than its entries say'
+    if (delivered.length > 0 && delivered.length !== records.length) {
+      return 'a delivery has other messages than its entries say'
+    }
     for (const [i, { value, offsetDelta }] of records.entries()) {
       const said = text.decode(value!)
       const id = delivered[i]
@@ -96,18 +118,30 @@ export function after (truth: Truth, batch: Uint8Array): Truth | string {
       }
       const message = messages.get(id)!
       if (message.text !== said) return `${said} is delivered in place of ${message.text}`
-      if (message.fate === 'waiting' && baseTimestampOf(batch, 0) < message.dues.at(-1)!) return `${said} is delivered early`
+      if (message.fate === 'waiting' && baseTimestampOf(batch, 0) < message.dues.at(-1)!) {
+        return `${said} is delivered early`
+      }
       messages.set(id, { ...message, fate: 'delivered', deliveredOffset: baseOffsetOf(batch, 0) + offsetDelta })
     }
   }
-  const lonely = [...messages.values()].find(({ text }) => text.endsWith(' later') && !values.has(text.replace(' later', ' now')))
+  const lonely = [...messages.values()].find(({ text }) =>
+    text.endsWith(' later') && !values.has(text.replace(' later', ' now'))
+  )
   if (lonely !== undefined) return `${lonely.text} counts without the rest of its batch`
-  if (values.size !== [...messages.values()].filter(({ text }) => text.endsWith(' later')).length) return 'a part of a batch counts without its delayed messages'
+  if (values.size !== [...messages.values()].filter(({ text }) => text.endsWith(' later')).length) {
+    return 'a part of a batch counts without its delayed messages'
+  }
   return { end: nextOffsetOf(batch, 0), messages, values, joined: waits ? batch : undefined }
 }
 
 /** Takes in the entries of a batch. The leader looks before it writes: so each of them is about a message that waits. */
-function take (batch: Uint8Array, baseOffset: number, producerId: number, messages: Map<number, Message>, delivered: number[]): string | undefined {
+function take (
+  batch: Uint8Array,
+  baseOffset: number,
+  producerId: number,
+  messages: Map<number, Message>,
+  delivered: number[]
+): string | undefined {
   const cursor = new EntryCursor()
   const type = hiddenTypeOf(batch, 0)
   cursor.open(type, batch, hiddenValueAt(batch, 0), baseOffset)
@@ -115,23 +149,42 @@ function take (batch: Uint8Array, baseOffset: number, producerId: number, messag
     const { id, due, state, attempts, outcome, which, ownId } = cursor
     if (type === ControlType.put) {
       const text = bodyText(batch.subarray(cursor.bodyAt, cursor.bodyAt + cursor.bodyBytes))
-      if (ownId !== '' && [...messages.values()].some(other => isOpen(other) && other.ownId === ownId)) return `${text} has the own id of another message`
+      if (ownId !== '' && [...messages.values()].some(other => isOpen(other) && other.ownId === ownId)) {
+        return `${text} has the own id of another message`
+      }
       const isPart = (cursor.flags & transactionFlag) !== 0
-      messages.set(id, { text, ownId, producerId: isPart ? producerId : -1, dues: [due], fate: isPart ? 'open' : fateOf[state]!, attempts, deliveredOffset: -1 })
+      messages.set(id, {
+        text,
+        ownId,
+        producerId: isPart ? producerId : -1,
+        dues: [due],
+        fate: isPart ? 'open' : fateOf[state]!,
+        attempts,
+        deliveredOffset: -1
+      })
       continue
     }
     const message = messages.get(id)
     if (message === undefined) return `an entry is about ${id}, which was never put`
-    if (!isOpen(message) || message.fate === 'open') return `${message.text} is ${message.fate}, and there is another entry about it`
+    if (!isOpen(message) || message.fate === 'open') {
+      return `${message.text} is ${message.fate}, and there is another entry about it`
+    }
     const isHalf = message.fate !== 'waiting'
     if (type === ControlType.carried) {
       const text = bodyText(batch.subarray(cursor.bodyAt, cursor.bodyAt + cursor.bodyBytes))
-      if (text !== message.text || due !== message.dues.at(-1) || fateOf[state] !== message.fate) return `${message.text} is another message when it is carried`
+      if (text !== message.text || due !== message.dues.at(-1) || fateOf[state] !== message.fate) {
+        return `${message.text} is another message when it is carried`
+      }
     } else if (type === ControlType.deliver) delivered.push(id)
-    else if (type === ControlType.end && outcome === (isHalf ? PendingStatus.rolledBack : PendingStatus.cancelled)) messages.set(id, { ...message, fate: isHalf ? 'rolled back' : 'cancelled' })
-    else if (type === ControlType.change && which === Changed.due && !isHalf) messages.set(id, { ...message, dues: [...message.dues, due] })
-    else if (type === ControlType.change && which === (Changed.due | Changed.attempts) && message.fate === 'prepared') messages.set(id, { ...message, dues: [due], attempts })
-    else if (type === ControlType.change && which === Changed.state && message.fate === 'prepared') messages.set(id, { ...message, fate: fateOf[state]! })
-    else return `an entry of type ${type} that nobody asked for`
+    else if (type === ControlType.end && outcome === (isHalf ? PendingStatus.rolledBack : PendingStatus.cancelled)) {
+      messages.set(id, { ...message, fate: isHalf ? 'rolled back' : 'cancelled' })
+    } else if (type === ControlType.change && which === Changed.due && !isHalf) {
+      messages.set(id, { ...message, dues: [...message.dues, due] })
+    } else if (
+      type === ControlType.change && which === (Changed.due | Changed.attempts) && message.fate === 'prepared'
+    ) messages.set(id, { ...message, dues: [due], attempts })
+    else if (type === ControlType.change && which === Changed.state && message.fate === 'prepared') {
+      messages.set(id, { ...message, fate: fateOf[state]! })
+    } else return `an entry of type ${type} that nobody asked for`
   }
 }

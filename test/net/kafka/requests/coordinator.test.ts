@@ -15,52 +15,102 @@ import { offsetDelete } from '../../../../src/protocol/apis/offset-delete.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { syncGroup } from '../../../../src/protocol/apis/sync-group.ts'
 import type { RawClient } from '../../../broker/raw-client.ts'
-import { type AnyMessage, brokerImage, clusterImage, networkId, NetworkKit, ownNode, partitionImage, topic, topicId } from '../network-kit.ts'
+import {
+  type AnyMessage,
+  brokerImage,
+  clusterImage,
+  networkId,
+  NetworkKit,
+  ownNode,
+  partitionImage,
+  topic,
+  topicId
+} from '../network-kit.ts'
 
 t.setTimeout(600_000)
 
 const { NONE, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
 
-async function open (t: Test, cluster = clusterImage([brokerImage(ownNode)])): Promise<{ kit: NetworkKit, client: RawClient, asked: string[] }> {
+async function open (
+  t: Test,
+  cluster = clusterImage([brokerImage(ownNode)])
+): Promise<{ kit: NetworkKit, client: RawClient, asked: string[] }> {
   const asked: string[] = []
   const kit = await NetworkKit.open(t, {
     cluster,
     groups: ({ kind, replyTo, correlation }: AnyMessage, out) => {
       asked.push(kind)
-      const answer = kind === 'heartbeat' ? { kind: 'heartbeat-taken', errorCode: NONE } : { kind: 'groups-listed', groups: [{ groupId: 'g', protocolType: 'consumer', state: 'Stable', type: 'classic' }], topics: [] }
+      const answer = kind === 'heartbeat'
+        ? { kind: 'heartbeat-taken', errorCode: NONE }
+        : {
+          kind: 'groups-listed',
+          groups: [{ groupId: 'g', protocolType: 'consumer', state: 'Stable', type: 'classic' }],
+          topics: []
+        }
       out.tell(replyTo, { correlation, ...answer } as unknown as Message)
     }
   })
   return { kit, client: await kit.connect(t), asked }
 }
 
-const beat = async (client: RawClient): Promise<number> => (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
+const beat = async (client: RawClient): Promise<number> =>
+  (await client.call(heartbeat, 4, { groupId: 'g', generationId: 1, memberId: 'm' })).errorCode
 
 t.test('the live broker with the lowest number is the one for all groups', async t => {
-  const { client } = await open(t, clusterImage([brokerImage(4), brokerImage(3), brokerImage(2, { fenced: true }), brokerImage(5)], { self: 4 as never }))
+  const { client } = await open(
+    t,
+    clusterImage([brokerImage(4), brokerImage(3), brokerImage(2, { fenced: true }), brokerImage(5)], {
+      self: 4 as never
+    })
+  )
   const answer = await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a', 'b'] })
-  t.strictSame(answer.coordinators, ['a', 'b'].map(key => ({ key, nodeId: 3, host: 'host-3', port: 9003, errorCode: NONE, errorMessage: null })))
-  t.match(await client.call(findCoordinator, 0, { key: 'a' }), { errorCode: NONE, nodeId: 3, host: 'host-3', port: 9003 })
-  t.match(await client.call(findCoordinator, 2, { key: 'a', keyType: 7 }), { errorCode: ErrorCode.INVALID_REQUEST, nodeId: -1 })
+  t.strictSame(
+    answer.coordinators,
+    ['a', 'b'].map(key => ({ key, nodeId: 3, host: 'host-3', port: 9003, errorCode: NONE, errorMessage: null }))
+  )
+  t.match(await client.call(findCoordinator, 0, { key: 'a' }), {
+    errorCode: NONE,
+    nodeId: 3,
+    host: 'host-3',
+    port: 9003
+  })
+  t.match(await client.call(findCoordinator, 2, { key: 'a', keyType: 7 }), {
+    errorCode: ErrorCode.INVALID_REQUEST,
+    nodeId: -1
+  })
 })
 
 t.test('a transactional producer is told at once that there are no transactions', async t => {
   const { client } = await open(t)
   const said = { errorMessage: 'this broker has no transactions', nodeId: -1 }
-  t.match(await client.call(findCoordinator, 2, { key: 'a', keyType: 1 }), { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, ...said })
-  t.match(await client.call(findCoordinator, 4, { coordinatorKeys: ['a'], keyType: 1 }), { coordinators: [{ errorCode: ErrorCode.INVALID_REQUEST, ...said }] })
-  t.match(await client.call(initProducerId, 4, { transactionalId: 'a', transactionTimeoutMs: 1 }), { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, producerId: -1 })
+  t.match(await client.call(findCoordinator, 2, { key: 'a', keyType: 1 }), {
+    errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+    ...said
+  })
+  t.match(await client.call(findCoordinator, 4, { coordinatorKeys: ['a'], keyType: 1 }), {
+    coordinators: [{ errorCode: ErrorCode.INVALID_REQUEST, ...said }]
+  })
+  t.match(await client.call(initProducerId, 4, { transactionalId: 'a', transactionTimeoutMs: 1 }), {
+    errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+    producerId: -1
+  })
 })
 
 t.test('a group that is not there is dead, and from version 6 on an error', async t => {
   const kit = await NetworkKit.open(t, {
     groups: ({ replyTo, correlation }: AnyMessage, out) => out.tell(replyTo, {
-      kind: 'groups-described', correlation, groups: [{ groupId: 'g', errorCode: NONE, state: 'Dead', protocolType: '', protocolName: '', members: [] }]
+      kind: 'groups-described',
+      correlation,
+      groups: [{ groupId: 'g', errorCode: NONE, state: 'Dead', protocolType: '', protocolName: '', members: [] }]
     } as unknown as Message)
   })
   const client = await kit.connect(t)
-  t.match(await client.call(describeGroups, 5, { groups: ['g'] }), { groups: [{ errorCode: NONE, groupState: 'Dead', authorizedOperations: -0x80000000 }] })
-  t.match(await client.call(describeGroups, 6, { groups: ['g'], includeAuthorizedOperations: true }), { groups: [{ errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: /no group g/, authorizedOperations: 3400 }] })
+  t.match(await client.call(describeGroups, 5, { groups: ['g'] }), {
+    groups: [{ errorCode: NONE, groupState: 'Dead', authorizedOperations: -0x80000000 }]
+  })
+  t.match(await client.call(describeGroups, 6, { groups: ['g'], includeAuthorizedOperations: true }), {
+    groups: [{ errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: /no group g/, authorizedOperations: 3400 }]
+  })
 })
 
 t.test('nothing is committed only if the group has no offsets in a topic that is not known here yet', async t => {
@@ -69,16 +119,33 @@ t.test('nothing is committed only if the group has no offsets in a topic that is
   let others: string[] = []
   const kit = await NetworkKit.open(t, {
     groups: ({ replyTo, correlation, groups: [{ groupId, topics }] }: AnyMessage, out) => {
-      const found = topics?.map(({ id }: AnyMessage) => ({ id, partitions: [id === news.id ? committed : { ...committed, offset: -1 }] }))
+      const found = topics?.map(({ id }: AnyMessage) => ({
+        id,
+        partitions: [id === news.id ? committed : { ...committed, offset: -1 }]
+      }))
       out.tell(replyTo, {
-        kind: 'offsets-fetched', correlation, groups: [{ groupId, errorCode: NONE, topics: found ?? others.map(id => ({ id, partitions: [committed] })), others: topics === null ? [] : others }]
+        kind: 'offsets-fetched',
+        correlation,
+        groups: [{
+          groupId,
+          errorCode: NONE,
+          topics: found ?? others.map(id => ({ id, partitions: [committed] })),
+          others: topics === null ? [] : others
+        }]
       } as unknown as Message)
     }
   })
   const client = await kit.connect(t)
   const fetch = async (...names: string[]): Promise<unknown[]> => {
-    const { groups: [group] } = await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: names.length === 0 ? null : names.map(name => ({ name, partitionIndexes: [0] })) }] })
-    return group!.errorCode !== NONE ? [group!.errorCode] : [NONE, ...group!.topics.map(({ name, partitions }) => `${name}=${partitions[0]!.committedOffset}`)]
+    const { groups: [group] } = await client.call(offsetFetch, 8, {
+      groups: [{
+        groupId: 'g',
+        topics: names.length === 0 ? null : names.map(name => ({ name, partitionIndexes: [0] }))
+      }]
+    })
+    return group!.errorCode !== NONE
+      ? [group!.errorCode]
+      : [NONE, ...group!.topics.map(({ name, partitions }) => `${name}=${partitions[0]!.committedOffset}`)]
   }
   t.same(await fetch('news'), [NONE, 'news=-1'])
   others = [topicId]
@@ -87,7 +154,10 @@ t.test('nothing is committed only if the group has no offsets in a topic that is
   t.same(await fetch('news'), [NOT_COORDINATOR])
   t.same(await fetch(topic), [NOT_COORDINATOR], 'it may have been deleted, and made again')
   t.same(await fetch(), [NOT_COORDINATOR])
-  kit.system.tell(networkId, { kind: 'metadata-changed', topics: [news], deleted: [], cluster: null } as unknown as Message)
+  kit.system.tell(
+    networkId,
+    { kind: 'metadata-changed', topics: [news], deleted: [], cluster: null } as unknown as Message
+  )
   t.same(await fetch('news'), [NONE, 'news=5'])
   t.same(await fetch(topic), [NONE, `${topic}=-1`])
   t.same(await fetch(), [NONE, 'news=5'])
@@ -96,19 +166,39 @@ t.test('nothing is committed only if the group has no offsets in a topic that is
 t.test('who cannot be told the offsets finds an error where it looks for it: at the group, and at each partition', async t => {
   const { client } = await open(t, clusterImage([brokerImage(ownNode), brokerImage(ownNode - 1 as never)]))
   const topics = [{ name: topic, partitionIndexes: [0, 1] }]
-  for (const [version, errorCode] of [[1, NOT_COORDINATOR], [6, NOT_COORDINATOR], [7, ErrorCode.UNSTABLE_OFFSET_COMMIT]] as const) {
+  for (
+    const [version, errorCode] of [
+      [1, NOT_COORDINATOR],
+      [6, NOT_COORDINATOR],
+      [7, ErrorCode.UNSTABLE_OFFSET_COMMIT]
+    ] as const
+  ) {
     const answer = await client.call(offsetFetch, version, { groupId: 'g', topics })
     t.equal(answer.errorCode, version === 1 ? NONE : NOT_COORDINATOR)
-    t.match(answer.topics, [{ name: topic, partitions: [0, 1].map(index => ({ index, committedOffset: -1, errorCode })) }])
+    t.match(answer.topics, [{
+      name: topic,
+      partitions: [0, 1].map(index => ({ index, committedOffset: -1, errorCode }))
+    }])
   }
-  t.match((await client.call(offsetFetch, 9, { groups: [{ groupId: 'g', memberId: null, topics }, { groupId: 'h', memberId: null, topics: null }] })).groups, [
-    { errorCode: NOT_COORDINATOR, topics: [{ partitions: [0, 1].map(() => ({ errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT })) }] },
-    { errorCode: NOT_COORDINATOR, topics: [] }
-  ])
+  t.match(
+    (await client.call(offsetFetch, 9, {
+      groups: [{ groupId: 'g', memberId: null, topics }, { groupId: 'h', memberId: null, topics: null }]
+    })).groups,
+    [
+      {
+        errorCode: NOT_COORDINATOR,
+        topics: [{ partitions: [0, 1].map(() => ({ errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT })) }]
+      },
+      { errorCode: NOT_COORDINATOR, topics: [] }
+    ]
+  )
 })
 
 /** Topic `t` was deleted and made again, and this broker hears of that only when it asks. */
-async function behind (t: Test, react: (message: AnyMessage) => object): Promise<{ client: RawClient, reads: AnyMessage[] }> {
+async function behind (
+  t: Test,
+  react: (message: AnyMessage) => object
+): Promise<{ client: RawClient, reads: AnyMessage[] }> {
   const reads: AnyMessage[] = []
   const madeAgain = { name: topic, id: 'd'.repeat(32), config: {}, partitions: [partitionImage()] }
   const kit = await NetworkKit.open(t, {
@@ -116,10 +206,14 @@ async function behind (t: Test, react: (message: AnyMessage) => object): Promise
       const { kind, replyTo, correlation } = message
       if (kind !== 'read-metadata') return
       reads.push(message)
-      out.tell(networkId, { kind: 'metadata-changed', topics: [madeAgain], deleted: [topicId], cluster: null } as unknown as Message)
+      out.tell(
+        networkId,
+        { kind: 'metadata-changed', topics: [madeAgain], deleted: [topicId], cluster: null } as unknown as Message
+      )
       out.tell(replyTo, { kind: 'metadata-read', correlation, errorCode: NONE, errorMessage: null } as Message)
     },
-    groups: (message: AnyMessage, out) => out.tell(message.replyTo, { correlation: message.correlation, ...react(message) } as unknown as Message)
+    groups: (message: AnyMessage, out) =>
+      out.tell(message.replyTo, { correlation: message.correlation, ...react(message) } as unknown as Message)
   })
   return { client: await kit.connect(t), reads }
 }
@@ -131,7 +225,11 @@ t.test('a commit by name is not taken for a topic that has lost its name', async
     return { kind: 'offsets-committed', errorCodes: [NONE] }
   })
   const commit = async (): Promise<number> => {
-    const { topics } = await client.call(offsetCommit, 9, { groupId: 'g', memberId: '', topics: [{ name: topic, partitions: [{ index: 0, committedOffset: 1 }] }] })
+    const { topics } = await client.call(offsetCommit, 9, {
+      groupId: 'g',
+      memberId: '',
+      topics: [{ name: topic, partitions: [{ index: 0, committedOffset: 1 }] }]
+    })
     return topics[0]!.partitions[0]!.errorCode
   }
   t.equal(await commit(), NOT_COORDINATOR)
@@ -142,23 +240,42 @@ t.test('a commit by name is not taken for a topic that has lost its name', async
 
 t.test('a fetch by name does not get the offsets of a topic that has lost its name', async t => {
   const { client } = await behind(t, ({ groups: [{ groupId, topics }] }) => {
-    const found = topics.map(({ id }: AnyMessage) => ({ id, partitions: [{ partition: 0, offset: id === topicId ? 5 : -1, leaderEpoch: -1, metadata: '', errorCode: NONE }] }))
+    const found = topics.map(({ id }: AnyMessage) => ({
+      id,
+      partitions: [{ partition: 0, offset: id === topicId ? 5 : -1, leaderEpoch: -1, metadata: '', errorCode: NONE }]
+    }))
     return { kind: 'offsets-fetched', groups: [{ groupId, errorCode: NONE, topics: found, others: [] }] }
   })
-  const fetch = async (): Promise<unknown> => (await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: [{ name: topic, partitionIndexes: [0] }] }] })).groups[0]
+  const fetch = async (): Promise<unknown> =>
+    (await client.call(offsetFetch, 8, {
+      groups: [{ groupId: 'g', topics: [{ name: topic, partitionIndexes: [0] }] }]
+    })).groups[0]
   t.match(await fetch(), { errorCode: NOT_COORDINATOR, topics: [] })
   t.match(await fetch(), { errorCode: NONE, topics: [{ partitions: [{ committedOffset: -1 }] }] })
 })
 
-t.test('offsets in a topic that is certainly deleted are in nobody\'s way', async t => {
-  const gone = { id: 'e'.repeat(32), partitions: [{ partition: 0, offset: 5, leaderEpoch: -1, metadata: '', errorCode: NONE }] }
+t.test("offsets in a topic that is certainly deleted are in nobody's way", async t => {
+  const gone = {
+    id: 'e'.repeat(32),
+    partitions: [{ partition: 0, offset: 5, leaderEpoch: -1, metadata: '', errorCode: NONE }]
+  }
   const { client } = await behind(t, ({ groups: [{ groupId, topics }] }) => {
-    const found = topics?.map(({ id }: AnyMessage) => ({ id, partitions: [{ partition: 0, offset: -1, leaderEpoch: -1, metadata: '', errorCode: NONE }] }))
-    return { kind: 'offsets-fetched', groups: [{ groupId, errorCode: NONE, topics: found ?? [gone], others: topics === null ? [] : [gone.id] }] }
+    const found = topics?.map(({ id }: AnyMessage) => ({
+      id,
+      partitions: [{ partition: 0, offset: -1, leaderEpoch: -1, metadata: '', errorCode: NONE }]
+    }))
+    return {
+      kind: 'offsets-fetched',
+      groups: [{ groupId, errorCode: NONE, topics: found ?? [gone], others: topics === null ? [] : [gone.id] }]
+    }
   })
-  const fetch = async (topics: Array<{ name: string, partitionIndexes: number[] }> | null): Promise<unknown> => (await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics }] })).groups[0]
+  const fetch = async (topics: Array<{ name: string, partitionIndexes: number[] }> | null): Promise<unknown> =>
+    (await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics }] })).groups[0]
   t.match(await fetch(null), { errorCode: NONE, topics: [] })
-  t.match(await fetch([{ name: topic, partitionIndexes: [0] }]), { errorCode: NONE, topics: [{ partitions: [{ committedOffset: -1 }] }] })
+  t.match(await fetch([{ name: topic, partitionIndexes: [0] }]), {
+    errorCode: NONE,
+    topics: [{ partitions: [{ committedOffset: -1 }] }]
+  })
 })
 
 t.test('OffsetDelete asks for partitions that there are', async t => {
@@ -166,24 +283,49 @@ t.test('OffsetDelete asks for partitions that there are', async t => {
   const kit = await NetworkKit.open(t, {
     groups: ({ replyTo, correlation, groupId, topics }: AnyMessage, out) => {
       asked.push([groupId, topics])
-      const refused = topics.map(({ id, partitions }: AnyMessage) => ({ id, partitions: partitions.map((partition: number) => ({ partition, errorCode: ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC })) }))
-      out.tell(replyTo, { kind: 'offsets-deleted', correlation, errorCode: NONE, topics: refused } as unknown as Message)
+      const refused = topics.map(({ id, partitions }: AnyMessage) => ({
+        id,
+        partitions: partitions.map((partition: number) => ({
+          partition,
+          errorCode: ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+        }))
+      }))
+      out.tell(
+        replyTo,
+        { kind: 'offsets-deleted', correlation, errorCode: NONE, topics: refused } as unknown as Message
+      )
     }
   })
   const client = await kit.connect(t)
   const partitions = (...indexes: number[]): Array<{ index: number }> => indexes.map(index => ({ index }))
-  const answer = await client.call(offsetDelete, 0, { groupId: 'g', topics: [{ name: topic, partitions: partitions(0, 9, 0) }, { name: 'u', partitions: partitions(1) }, { name: topic, partitions: partitions(0) }] })
+  const answer = await client.call(offsetDelete, 0, {
+    groupId: 'g',
+    topics: [
+      { name: topic, partitions: partitions(0, 9, 0) },
+      { name: 'u', partitions: partitions(1) },
+      { name: topic, partitions: partitions(0) }
+    ]
+  })
   t.strictSame(asked, [['g', [{ id: topicId, name: topic, partitions: [0] }]]])
   const unknown = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   t.strictSame(answer.topics, [
-    { name: topic, partitions: [{ index: 0, errorCode: ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC }, { index: 9, errorCode: unknown }] }, { name: 'u', partitions: [{ index: 1, errorCode: unknown }] }
+    {
+      name: topic,
+      partitions: [{ index: 0, errorCode: ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC }, { index: 9, errorCode: unknown }]
+    },
+    { name: 'u', partitions: [{ index: 1, errorCode: unknown }] }
   ])
   t.match(await client.call(offsetDelete, 0, { groupId: '', topics: [] }), { errorCode: ErrorCode.INVALID_GROUP_ID })
 })
 
 t.test('OffsetCommit by id tells an unknown topic from an unknown partition', async t => {
   const { client } = await open(t)
-  const commit = async (topicId: string): Promise<unknown> => await client.call(offsetCommit, 10, { groupId: 'g', memberId: '', topics: [{ topicId, partitions: [{ index: 9, committedOffset: 1 }] }] })
+  const commit = async (topicId: string): Promise<unknown> =>
+    await client.call(offsetCommit, 10, {
+      groupId: 'g',
+      memberId: '',
+      topics: [{ topicId, partitions: [{ index: 9, committedOffset: 1 }] }]
+    })
   t.match(await commit(topicId), { topics: [{ partitions: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }] })
   t.match(await commit('f'.repeat(32)), { topics: [{ partitions: [{ errorCode: ErrorCode.UNKNOWN_TOPIC_ID }] }] })
 })
@@ -200,17 +342,48 @@ t.test('the others send members away, and have no groups', async t => {
   const group = { groupId: 'g', generationId: 1, memberId: 'm' }
   const offsets = [{ name: topic, partitions: [{ index: 0, committedOffset: 1 }] }]
   t.equal(await beat(client), NOT_COORDINATOR)
-  t.match(await client.call(joinGroup, 6, { groupId: 'g', sessionTimeoutMs: 1, memberId: '', protocolType: 'consumer', protocols: [] }), { errorCode: NOT_COORDINATOR })
+  t.match(
+    await client.call(joinGroup, 6, {
+      groupId: 'g',
+      sessionTimeoutMs: 1,
+      memberId: '',
+      protocolType: 'consumer',
+      protocols: []
+    }),
+    { errorCode: NOT_COORDINATOR }
+  )
   t.match(await client.call(syncGroup, 5, { ...group, assignments: [] }), { errorCode: NOT_COORDINATOR })
-  t.match(await client.call(leaveGroup, 4, { groupId: 'g', members: [{ memberId: 'm' }] }), { errorCode: NOT_COORDINATOR })
-  t.match(await client.call(offsetCommit, 8, { groupId: 'g', generationIdOrMemberEpoch: 1, memberId: 'm', topics: offsets }), { topics: [{ partitions: [{ errorCode: NOT_COORDINATOR }] }] })
-  t.match(await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }] }), { groups: [{ groupId: 'g', errorCode: NOT_COORDINATOR }] })
+  t.match(await client.call(leaveGroup, 4, { groupId: 'g', members: [{ memberId: 'm' }] }), {
+    errorCode: NOT_COORDINATOR
+  })
+  t.match(
+    await client.call(offsetCommit, 8, { groupId: 'g', generationIdOrMemberEpoch: 1, memberId: 'm', topics: offsets }),
+    { topics: [{ partitions: [{ errorCode: NOT_COORDINATOR }] }] }
+  )
+  t.match(await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }] }), {
+    groups: [{ groupId: 'g', errorCode: NOT_COORDINATOR }]
+  })
   t.match(await client.call(offsetFetch, 5, { groupId: 'g', topics: null }), { errorCode: NOT_COORDINATOR })
-  t.strictSame((await client.call(offsetFetch, 1, { groupId: 'g', topics: [{ name: topic, partitionIndexes: [0, 2] }] })).topics, [{
-    name: topic, partitions: [0, 2].map(index => ({ index, committedOffset: -1, committedLeaderEpoch: -1, metadata: '', errorCode: NOT_COORDINATOR }))
-  }], 'this version says so of each partition')
-  t.match(await client.call(describeGroups, 5, { groups: ['g'] }), { groups: [{ groupId: 'g', errorCode: NOT_COORDINATOR }] })
-  t.match(await client.call(deleteGroups, 2, { groupNames: ['g'] }), { results: [{ groupId: 'g', errorCode: NOT_COORDINATOR }] })
+  t.strictSame(
+    (await client.call(offsetFetch, 1, { groupId: 'g', topics: [{ name: topic, partitionIndexes: [0, 2] }] })).topics,
+    [{
+      name: topic,
+      partitions: [0, 2].map(index => ({
+        index,
+        committedOffset: -1,
+        committedLeaderEpoch: -1,
+        metadata: '',
+        errorCode: NOT_COORDINATOR
+      }))
+    }],
+    'this version says so of each partition'
+  )
+  t.match(await client.call(describeGroups, 5, { groups: ['g'] }), {
+    groups: [{ groupId: 'g', errorCode: NOT_COORDINATOR }]
+  })
+  t.match(await client.call(deleteGroups, 2, { groupNames: ['g'] }), {
+    results: [{ groupId: 'g', errorCode: NOT_COORDINATOR }]
+  })
   t.match(await client.call(listGroups, 4, {}), { errorCode: NONE, groups: [] })
   t.strictSame(asked, [])
 })
@@ -218,12 +391,22 @@ t.test('the others send members away, and have no groups', async t => {
 t.test('when it goes, the next one takes over', async t => {
   const { kit, client } = await open(t, clusterImage([brokerImage(ownNode), brokerImage(0)]))
   t.equal(await beat(client), NOT_COORDINATOR)
-  kit.system.tell(networkId, { kind: 'metadata-changed', topics: [], deleted: [], cluster: clusterImage([brokerImage(ownNode), brokerImage(0, { fenced: true })]) } as unknown as Message)
+  kit.system.tell(
+    networkId,
+    {
+      kind: 'metadata-changed',
+      topics: [],
+      deleted: [],
+      cluster: clusterImage([brokerImage(ownNode), brokerImage(0, { fenced: true })])
+    } as unknown as Message
+  )
   t.equal(await beat(client), NONE)
 })
 
 t.test('before any broker is known clients are to come again', async t => {
   const { client } = await open(t, clusterImage([], { self: -1 as never }))
-  t.match(await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a'] }), { coordinators: [{ errorCode: COORDINATOR_NOT_AVAILABLE, nodeId: -1 }] })
+  t.match(await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: ['a'] }), {
+    coordinators: [{ errorCode: COORDINATOR_NOT_AVAILABLE, nodeId: -1 }]
+  })
   t.equal(await beat(client), NOT_COORDINATOR)
 })

@@ -12,7 +12,17 @@ const cpuMs = (): number => {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
-const planOf = (bytes: number) => ({ segmentBase: 0, fileId: 1, position: 0, indexed: true, bytes, offset: 0, endOffset: 1, highWatermark: 1, hot: true })
+const planOf = (bytes: number) => ({
+  segmentBase: 0,
+  fileId: 1,
+  position: 0,
+  indexed: true,
+  bytes,
+  offset: 0,
+  endOffset: 1,
+  highWatermark: 1,
+  hot: true
+})
 
 t.test('without a session too a partition is fetched once, from where it was named last', async t => {
   const asked: number[] = []
@@ -40,16 +50,27 @@ t.test('a fetch that waits is answered when all its partitions together have eno
       const { kind, offset, bytes } = message
       if (kind === 'fetch' && message.beyond < 0) fetched(message, out, { plan: planOf(40) })
       else if (kind === 'fetch') open.set(offset, { ...message })
-      else if (kind === 'now') fetched(open.get(offset)!, out, { highWatermark: ++count, plan: bytes === 0 ? null : planOf(bytes) })
+      else if (kind === 'now') {
+        fetched(open.get(offset)!, out, { highWatermark: ++count, plan: bytes === 0 ? null : planOf(bytes) })
+      }
     }
   })
   const client = await kit.connect(t)
   let done = false
-  const answer = fetchFrom(client, [0, 1, 2].map(partition => ({ topic, partition, offset: partition, bytes: 100 })), { ...forLong, minBytes: 200 }).then(() => { done = true })
+  const answer = fetchFrom(client, [0, 1, 2].map(partition => ({ topic, partition, offset: partition, bytes: 100 })), {
+    ...forLong,
+    minBytes: 200
+  }).then(() => {
+    done = true
+  })
   await until(() => open.size === 3)
-  const now = (offset: number, bytes: number): void => kit.system.tell(partitionId, { kind: 'now', offset, bytes } as AnyMessage)
+  const now = (offset: number, bytes: number): void =>
+    kit.system.tell(partitionId, { kind: 'now', offset, bytes } as AnyMessage)
   const tooFew: ReadonlyArray<[offset: number, bytes: number, sum: string]> = [
-    [0, 1000, '100, which is all it takes of one, and 40 and 40'], [1, 59, '199'], [0, 0, 'one has been cut off'], [2, 100, '159']
+    [0, 1000, '100, which is all it takes of one, and 40 and 40'],
+    [1, 59, '199'],
+    [0, 0, 'one has been cut off'],
+    [2, 100, '159']
   ]
   for (const [offset, bytes, sum] of tooFew) {
     now(offset, bytes)
@@ -66,15 +87,25 @@ t.test('readers of committed messages wait for more of these, others for more of
     react: (message, out) => {
       if (message.kind !== 'fetch') return
       asked.push({ ...message })
-      fetched(message, out, message.beyond < 0 ? { highWatermark: 9, lastStableOffset: 4 } : { highWatermark: 12, lastStableOffset: 10, plan: planOf(40) })
+      fetched(
+        message,
+        out,
+        message.beyond < 0
+          ? { highWatermark: 9, lastStableOffset: 4 }
+          : { highWatermark: 12, lastStableOffset: 10, plan: planOf(40) }
+      )
     }
   })
   const client = await kit.connect(t)
   for (const [isolationLevel, beyond, abortedTransactions] of [[0, 9, null], [1, 4, []]] as const) {
-    const partition = partitionsOf(await fetchFrom(client, [{ topic }], { ...forLong, minBytes: 1, isolationLevel })).get(`${topic}/0`)
+    const partition = partitionsOf(await fetchFrom(client, [{ topic }], { ...forLong, minBytes: 1, isolationLevel }))
+      .get(`${topic}/0`)
     t.match(partition, { highWatermark: 12, lastStableOffset: 10 })
     t.same(partition!.abortedTransactions, abortedTransactions)
-    t.match(asked.splice(0), [{ beyond: -1, committedOnly: isolationLevel === 1 }, { beyond, committedOnly: isolationLevel === 1 }])
+    t.match(asked.splice(0), [
+      { beyond: -1, committedOnly: isolationLevel === 1 },
+      { beyond, committedOnly: isolationLevel === 1 }
+    ])
   }
 })
 
@@ -104,5 +135,8 @@ t.test('what comes while a fetch waits costs no look at all its partitions', asy
   kit.system.tell(partitionId, { kind: 'moved' } as AnyMessage)
   await until(() => watched === count * 2)
   const [began, allWatched, moved, watchedAgain] = times as [number, number, number, number]
-  t.ok(watchedAgain - moved < 5 * (allWatched - began), `${watchedAgain - moved} ms after ${allWatched - began} ms for the begin`)
+  t.ok(
+    watchedAgain - moved < 5 * (allWatched - began),
+    `${watchedAgain - moved} ms after ${allWatched - began} ms for the begin`
+  )
 })

@@ -8,7 +8,12 @@ import { jobReserve } from '../../../../src/protocol/apis/job-reserve.ts'
 import { until } from '../../../until.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../network-kit.ts'
 
-const jobs = { name: jobsTopic.name, id: 'c'.repeat(32) as TopicId, config: internalConfig(jobsTopic), partitions: [partitionImage({ actor: partitionId })] }
+const jobs = {
+  name: jobsTopic.name,
+  id: 'c'.repeat(32) as TopicId,
+  config: internalConfig(jobsTopic),
+  partitions: [partitionImage({ actor: partitionId })]
+}
 const job = { id: 1, tube: 'a', priority: 0, ttrMs: 1000, attempts: 1, body: new Uint8Array(1) }
 
 t.test('the wait ends, and a job that comes all the same stays reserved: a repeated request may have got it', async t => {
@@ -18,7 +23,9 @@ t.test('the wait ends, and a job that comes all the same stays reserved: a repea
     react: (message, out) => {
       told.push(message)
       const { replyTo, correlation } = told[0]!
-      if (message.kind === 'end-claim') out.tell(replyTo, { kind: 'jobs-claimed', correlation, errorCode: ErrorCode.NONE, jobs: [job] } as Message)
+      if (message.kind === 'end-claim') {
+        out.tell(replyTo, { kind: 'jobs-claimed', correlation, errorCode: ErrorCode.NONE, jobs: [job] } as Message)
+      }
     }
   })
   const client = await kit.connect(t)

@@ -9,7 +9,17 @@ import { produce } from '../../../../src/protocol/apis/produce.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'
 import { offsetAt } from '../../../broker/requests.ts'
 import type { RawClient } from '../../../broker/raw-client.ts'
-import { appended, brokerImage, clusterImage, fetched, NetworkKit, partitionId, partitionImage, topic, topicId } from '../network-kit.ts'
+import {
+  appended,
+  brokerImage,
+  clusterImage,
+  fetched,
+  NetworkKit,
+  partitionId,
+  partitionImage,
+  topic,
+  topicId
+} from '../network-kit.ts'
 
 t.setTimeout(600_000)
 
@@ -25,7 +35,11 @@ const images = [
   partitionImage({ leader: 1, term: 13, actor: partitionId + 2 })
 ]
 /** What each partition with an actor here says, by its number. */
-const said: Readonly<Record<number, number>> = { 4: NOT_LEADER_OR_FOLLOWER, 5: NOT_LEADER_OR_FOLLOWER, 6: FENCED_LEADER_EPOCH }
+const said: Readonly<Record<number, number>> = {
+  4: NOT_LEADER_OR_FOLLOWER,
+  5: NOT_LEADER_OR_FOLLOWER,
+  6: FENCED_LEADER_EPOCH
+}
 const expected = [
   [0, NOT_LEADER_OR_FOLLOWER, 2, 7],
   [1, NOT_LEADER_OR_FOLLOWER, 3, 8],
@@ -50,7 +64,9 @@ async function openKit (t: Test): Promise<NetworkKit> {
       // All partitions' actors do the same: which of them this is shows in what it is asked.
       if (message.kind === 'append') errorCode = said[message.records[0]]!
       if (message.kind === 'append') appended(message, out, { errorCode, baseOffset: -1 })
-      if (message.kind === 'fetch') fetched(message, out, { errorCode: said[message.offset]!, highWatermark: -1, logStartOffset: -1 })
+      if (message.kind === 'fetch') {
+        fetched(message, out, { errorCode: said[message.offset]!, highWatermark: -1, logStartOffset: -1 })
+      }
     }
   })
 }
@@ -61,17 +77,42 @@ async function introduced (t: Test, kit: NetworkKit, clientSoftwareName = 'test'
   return client
 }
 
-const produceAll = async (client: RawClient, version: number): Promise<ResponseToRead<typeof produce>> => await client.call(produce, version, {
-  acks: -1, timeoutMs: 1000, topics: [{ name: topic, topicId, partitions: images.map((_, index) => ({ index, records: Uint8Array.of(index, 0, 0) })) }]
-})
-const fetchAll = async (client: RawClient, version: number): Promise<ResponseToRead<typeof fetch>> => await client.call(fetch, version, {
-  maxWaitMs: 60_000, minBytes: 1, topics: [{ name: topic, topicId, partitions: images.map((_, index) => ({ index, fetchOffset: index, partitionMaxBytes: 1000 })) }]
-})
-type Hinted = { readonly topics: ReadonlyArray<{ readonly partitions: ReadonlyArray<{ index: number, errorCode: number, currentLeader: { leaderId: number, leaderEpoch: number } | null }> }> }
-const rows = ({ topics }: Hinted): unknown => topics[0]!.partitions.map(({ index, errorCode, currentLeader }) => [index, errorCode, currentLeader?.leaderId ?? -1, currentLeader?.leaderEpoch ?? -1])
+const produceAll = async (client: RawClient, version: number): Promise<ResponseToRead<typeof produce>> =>
+  await client.call(produce, version, {
+    acks: -1,
+    timeoutMs: 1000,
+    topics: [{
+      name: topic,
+      topicId,
+      partitions: images.map((_, index) => ({ index, records: Uint8Array.of(index, 0, 0) }))
+    }]
+  })
+const fetchAll = async (client: RawClient, version: number): Promise<ResponseToRead<typeof fetch>> =>
+  await client.call(fetch, version, {
+    maxWaitMs: 60_000,
+    minBytes: 1,
+    topics: [{
+      name: topic,
+      topicId,
+      partitions: images.map((_, index) => ({ index, fetchOffset: index, partitionMaxBytes: 1000 }))
+    }]
+  })
+type Hinted = {
+  readonly topics: ReadonlyArray<
+    {
+      readonly partitions: ReadonlyArray<
+        { index: number, errorCode: number, currentLeader: { leaderId: number, leaderEpoch: number } | null }
+      >
+    }
+  >
+}
+const rows = ({ topics }: Hinted): unknown =>
+  topics[0]!.partitions.map((
+    { index, errorCode, currentLeader }
+  ) => [index, errorCode, currentLeader?.leaderId ?? -1, currentLeader?.leaderEpoch ?? -1])
 const plainRows = expected.map(([index, errorCode]) => [index, errorCode, -1, -1])
 
-t.test('Produce: each refused partition names its leader, and the leaders\' addresses come once', async t => {
+t.test("Produce: each refused partition names its leader, and the leaders' addresses come once", async t => {
   const kit = await openKit(t)
   const client = await introduced(t, kit)
   for (const version of [10, 12, 13]) {
@@ -97,13 +138,21 @@ t.test('Fetch: the same, and it does not wait', async t => {
 
 t.test('who may not be able to read tagged fields gets none', async t => {
   const kit = await openKit(t)
-  for (const client of [await kit.connect(t), await introduced(t, kit, 'platformatic-kafka'), await introduced(t, kit, '', 3), await introduced(t, kit, 'old', 2)]) {
+  for (const client of [
+    await kit.connect(t),
+    await introduced(t, kit, 'platformatic-kafka'),
+    await introduced(t, kit, '', 3),
+    await introduced(t, kit, 'old', 2)
+  ]) {
     const [produced, fetched] = [await produceAll(client, 11), await fetchAll(client, 17)]
-    t.strictSame([rows(produced), produced.nodeEndpoints, rows(fetched), fetched.nodeEndpoints], [plainRows, [], plainRows, []])
+    t.strictSame(
+      [rows(produced), produced.nodeEndpoints, rows(fetched), fetched.nodeEndpoints],
+      [plainRows, [], plainRows, []]
+    )
   }
 })
 
-t.test('other errors are not the leader\'s matter', async t => {
+t.test("other errors are not the leader's matter", async t => {
   const kit = await NetworkKit.open(t, {
     images: [partitionImage({ leader: 2, term: 7, actor: partitionId })],
     cluster: clusterImage(brokers),
@@ -113,10 +162,24 @@ t.test('other errors are not the leader\'s matter', async t => {
     }
   })
   const client = await introduced(t, kit)
-  const produced = await client.call(produce, 10, { acks: -1, timeoutMs: 1000, topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(9) }] }] })
-  t.match(produced, { topics: [{ partitions: [{ errorCode: ErrorCode.CORRUPT_MESSAGE, currentLeader: null }] }], nodeEndpoints: [] })
-  const fetchedAnswer = await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, topics: [{ topicId, partitions: [{ index: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }] })
-  t.match(fetchedAnswer, { topics: [{ partitions: [{ errorCode: UNKNOWN_LEADER_EPOCH, currentLeader: null }] }], nodeEndpoints: [] })
+  const produced = await client.call(produce, 10, {
+    acks: -1,
+    timeoutMs: 1000,
+    topics: [{ name: topic, partitions: [{ index: 0, records: new Uint8Array(9) }] }]
+  })
+  t.match(produced, {
+    topics: [{ partitions: [{ errorCode: ErrorCode.CORRUPT_MESSAGE, currentLeader: null }] }],
+    nodeEndpoints: []
+  })
+  const fetchedAnswer = await client.call(fetch, 16, {
+    maxWaitMs: 0,
+    minBytes: 1,
+    topics: [{ topicId, partitions: [{ index: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }]
+  })
+  t.match(fetchedAnswer, {
+    topics: [{ partitions: [{ errorCode: UNKNOWN_LEADER_EPOCH, currentLeader: null }] }],
+    nodeEndpoints: []
+  })
 })
 
 t.test('a session of fetches learns of a new leader too', async t => {
@@ -124,23 +187,46 @@ t.test('a session of fetches learns of a new leader too', async t => {
   const kit = await NetworkKit.open(t, {
     images: [partitionImage({ leader: 2, term: 7, actor: partitionId })],
     cluster: clusterImage(brokers),
-    react: (message, out) => { if (message.kind === 'fetch') fetched(message, out, { errorCode, highWatermark: 3 }) }
+    react: (message, out) => {
+      if (message.kind === 'fetch') fetched(message, out, { errorCode, highWatermark: 3 })
+    }
   })
   const client = await introduced(t, kit)
   const topics = [{ topicId, partitions: [{ index: 0, fetchOffset: 3, partitionMaxBytes: 1 }] }]
-  const { sessionId } = await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, sessionId: 0, sessionEpoch: 0, topics })
-  t.strictSame((await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, sessionId, sessionEpoch: 1, topics: [] })).topics, [], 'nothing new')
+  const { sessionId } = await client.call(fetch, 16, {
+    maxWaitMs: 0,
+    minBytes: 1,
+    sessionId: 0,
+    sessionEpoch: 0,
+    topics
+  })
+  t.strictSame(
+    (await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, sessionId, sessionEpoch: 1, topics: [] })).topics,
+    [],
+    'nothing new'
+  )
   errorCode = NOT_LEADER_OR_FOLLOWER
   const answer = await client.call(fetch, 16, { maxWaitMs: 0, minBytes: 1, sessionId, sessionEpoch: 2, topics: [] })
-  t.match(answer, { topics: [{ partitions: [{ errorCode, currentLeader: { leaderId: 2, leaderEpoch: 7 } }] }], nodeEndpoints: [{ nodeId: 2 }] })
+  t.match(answer, {
+    topics: [{ partitions: [{ errorCode, currentLeader: { leaderId: 2, leaderEpoch: 7 } }] }],
+    nodeEndpoints: [{ nodeId: 2 }]
+  })
 })
 
 t.test('ListOffsets, OffsetForLeaderEpoch and DeleteRecords are refused as well', async t => {
   const kit = await openKit(t)
   const client = await kit.connect(t)
   t.equal((await offsetAt(client, topic, -1)).errorCode, NOT_LEADER_OR_FOLLOWER)
-  const epochs = await client.call(offsetForLeaderEpoch, 4, { topics: [{ name: topic, partitions: [{ index: 0, leaderEpoch: 1 }, { index: 99, leaderEpoch: 1 }] }] })
-  t.match(epochs.topics[0]!.partitions, [{ errorCode: NOT_LEADER_OR_FOLLOWER, endOffset: -1 }, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }])
-  const deleted = await client.call(deleteRecords, 2, { topics: [{ name: topic, partitions: [{ index: 1, offset: 5 }] }], timeoutMs: 1000 })
+  const epochs = await client.call(offsetForLeaderEpoch, 4, {
+    topics: [{ name: topic, partitions: [{ index: 0, leaderEpoch: 1 }, { index: 99, leaderEpoch: 1 }] }]
+  })
+  t.match(epochs.topics[0]!.partitions, [
+    { errorCode: NOT_LEADER_OR_FOLLOWER, endOffset: -1 },
+    { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+  ])
+  const deleted = await client.call(deleteRecords, 2, {
+    topics: [{ name: topic, partitions: [{ index: 1, offset: 5 }] }],
+    timeoutMs: 1000
+  })
   t.match(deleted.topics[0]!.partitions, [{ errorCode: NOT_LEADER_OR_FOLLOWER, lowWatermark: -1 }])
 })

@@ -20,7 +20,19 @@ t.test('sizes of the replicas on this broker, under its folder', async t => {
   })
   const client = await kit.connect(t)
   const here = (index: number): object => ({ index, partitionSize: 100, offsetLag: 3, isFutureKey: false })
-  t.match(await client.call(describeLogDirs, 4, { topics: null }), { errorCode: 0, results: [{ errorCode: 0, logDir: '/data', topics: [{ name: topic, partitions: [here(0), here(2)] }], totalBytes: -1 }] })
+  t.match(await client.call(describeLogDirs, 4, { topics: null }), {
+    errorCode: 0,
+    results: [{
+      errorCode: 0,
+      logDir: '/data',
+      topics: [{ name: topic, partitions: [here(0), here(2)] }],
+      totalBytes: -1
+    }]
+  })
   const asked = [{ name: topic, partitions: [0, 1, 7] }, { name: 'u', partitions: [0] }]
-  t.strictSame((await client.call(describeLogDirs, 1, { topics: asked })).results[0]!.topics, [], 'a damaged one has no size')
+  t.strictSame(
+    (await client.call(describeLogDirs, 1, { topics: asked })).results[0]!.topics,
+    [],
+    'a damaged one has no size'
+  )
 })

@@ -32,25 +32,78 @@ t.test('Metadata: live brokers, the controller, and who leads what', async t => 
   ])
   t.match(answer, { clusterId: 'c', controllerId: 2 })
   t.strictSame(answer.topics[0]!.partitions, [
-    { errorCode: 0, index: 0, leaderId: 2, leaderEpoch: 7, replicaNodes: [2, 1, 3], isrNodes: [2, 1], offlineReplicas: [3] },
+    {
+      errorCode: 0,
+      index: 0,
+      leaderId: 2,
+      leaderEpoch: 7,
+      replicaNodes: [2, 1, 3],
+      isrNodes: [2, 1],
+      offlineReplicas: [3]
+    },
     // A leader that cannot be reached is none.
-    { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, index: 1, leaderId: -1, leaderEpoch: 4, replicaNodes: [3, 1], isrNodes: [3], offlineReplicas: [3] },
-    { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, index: 2, leaderId: -1, leaderEpoch: 5, replicaNodes: [2], isrNodes: [1], offlineReplicas: [] },
-    { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, index: 3, leaderId: -1, leaderEpoch: -1, replicaNodes: [2], isrNodes: [], offlineReplicas: [] },
+    {
+      errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+      index: 1,
+      leaderId: -1,
+      leaderEpoch: 4,
+      replicaNodes: [3, 1],
+      isrNodes: [3],
+      offlineReplicas: [3]
+    },
+    {
+      errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+      index: 2,
+      leaderId: -1,
+      leaderEpoch: 5,
+      replicaNodes: [2],
+      isrNodes: [1],
+      offlineReplicas: []
+    },
+    {
+      errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+      index: 3,
+      leaderId: -1,
+      leaderEpoch: -1,
+      replicaNodes: [2],
+      isrNodes: [],
+      offlineReplicas: []
+    },
     // While it moves, both the new and the old replicas are shown.
     { errorCode: 0, index: 4, leaderId: 1, leaderEpoch: 1, replicaNodes: [2, 3, 1], isrNodes: [1], offlineReplicas: [] }
   ])
-  for (let version = 0; version <= 13; version++) t.equal((await client.call(metadata, version, { topics: [{ name: topic, topicId }] })).topics[0]!.partitions.length, 5, `version ${version}`)
+  for (let version = 0; version <= 13; version++) {
+    t.equal(
+      (await client.call(metadata, version, { topics: [{ name: topic, topicId }] })).topics[0]!.partitions.length,
+      5,
+      `version ${version}`
+    )
+  }
 })
 
 t.test('Metadata: all topics, none, and names that no topic has', async t => {
   const client = await (await NetworkKit.open(t, { images, cluster })).connect(t)
   const names = async (version: number, topics: Array<{ name: string }> | null): Promise<unknown[]> =>
-    (await client.call(metadata, version, { topics, allowAutoTopicCreation: false })).topics.map(({ name, errorCode }) => [name, errorCode])
-  t.strictSame([await names(0, []), await names(1, []), await names(1, null)], [[[topic, 0]], [], [[topic, 0]]], 'version 0 has no null')
-  for (const version of [0, 9, 12]) t.strictSame(await names(version, [{ name: '' }, { name: 'u' }]), [['', ErrorCode.INVALID_TOPIC_EXCEPTION], ['u', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]])
+    (await client.call(metadata, version, { topics, allowAutoTopicCreation: false })).topics.map((
+      { name, errorCode }
+    ) => [name, errorCode])
+  t.strictSame(
+    [await names(0, []), await names(1, []), await names(1, null)],
+    [[[topic, 0]], [], [[topic, 0]]],
+    'version 0 has no null'
+  )
+  for (const version of [0, 9, 12]) {
+    t.strictSame(await names(version, [{ name: '' }, { name: 'u' }]), [
+      ['', ErrorCode.INVALID_TOPIC_EXCEPTION],
+      ['u', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+    ])
+  }
   const ask = async (include: boolean): Promise<unknown> => {
-    const { topics, clusterAuthorizedOperations } = await client.call(metadata, 10, { topics: [{ name: topic }], includeTopicAuthorizedOperations: include, includeClusterAuthorizedOperations: include })
+    const { topics, clusterAuthorizedOperations } = await client.call(metadata, 10, {
+      topics: [{ name: topic }],
+      includeTopicAuthorizedOperations: include,
+      includeClusterAuthorizedOperations: include
+    })
     return [topics[0]!.topicAuthorizedOperations, clusterAuthorizedOperations]
   }
   t.strictSame([await ask(true), await ask(false)], [[3576, 8096], [-0x80000000, -0x80000000]], 'everything is allowed')
@@ -59,9 +112,22 @@ t.test('Metadata: all topics, none, and names that no topic has', async t => {
 t.test('DescribeTopicPartitions says the same, in pages', async t => {
   const kit = await NetworkKit.open(t, { images, cluster })
   const client = await kit.connect(t)
-  const first = await client.call(describeTopicPartitions, 0, { topics: [{ name: topic }], responsePartitionLimit: 2, cursor: null })
+  const first = await client.call(describeTopicPartitions, 0, {
+    topics: [{ name: topic }],
+    responsePartitionLimit: 2,
+    cursor: null
+  })
   t.match(first.topics[0]!.partitions, [
-    { index: 0, leaderId: 2, leaderEpoch: 7, replicaNodes: [2, 1, 3], isrNodes: [2, 1], eligibleLeaderReplicas: [], lastKnownElr: [], offlineReplicas: [3] },
+    {
+      index: 0,
+      leaderId: 2,
+      leaderEpoch: 7,
+      replicaNodes: [2, 1, 3],
+      isrNodes: [2, 1],
+      eligibleLeaderReplicas: [],
+      lastKnownElr: [],
+      offlineReplicas: [3]
+    },
     { index: 1, leaderId: -1, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
   ])
   t.strictSame(first.nextCursor, { topicName: topic, partitionIndex: 2 })
@@ -78,9 +144,17 @@ t.test('DescribeCluster: fenced brokers only for who asks for them', async t => 
   t.strictSame(old.brokers.map(({ brokerId, rack }) => [brokerId, rack]), [[1, null], [2, 'b']])
   const all = await client.call(describeCluster, 2, { includeFencedBrokers: true })
   t.strictSame(all.brokers.map(({ brokerId, isFenced }) => [brokerId, isFenced]), [[1, false], [2, false], [3, true]])
-  t.match(await client.call(describeCluster, 1, { endpointType: 2 }), { errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE, brokers: [] })
-  t.match(await client.call(describeCluster, 1, { endpointType: 7 }), { errorCode: ErrorCode.UNSUPPORTED_ENDPOINT_TYPE, brokers: [] })
-  t.match(await client.call(describeCluster, 1, { includeClusterAuthorizedOperations: true }), { clusterAuthorizedOperations: 8096 })
+  t.match(await client.call(describeCluster, 1, { endpointType: 2 }), {
+    errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE,
+    brokers: []
+  })
+  t.match(await client.call(describeCluster, 1, { endpointType: 7 }), {
+    errorCode: ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
+    brokers: []
+  })
+  t.match(await client.call(describeCluster, 1, { includeClusterAuthorizedOperations: true }), {
+    clusterAuthorizedOperations: 8096
+  })
 })
 
 t.test('without an active controller clients are sent to this broker, which passes requests on when there is one', async t => {
@@ -95,9 +169,16 @@ t.test('changes of topics and of the cluster are taken in as they come', async t
   const client = await kit.connect(t)
   const leaders = async (): Promise<unknown> => {
     const { brokers, topics } = await client.call(metadata, 12, { topics: null })
-    return [brokers.map(({ nodeId }) => nodeId), topics.map(({ name, partitions }) => [name, partitions.map(({ leaderId }) => leaderId)])]
+    return [
+      brokers.map(({ nodeId }) => nodeId),
+      topics.map(({ name, partitions }) => [name, partitions.map(({ leaderId }) => leaderId)])
+    ]
   }
-  const change = (fields: object): void => kit.system.tell(networkId, { kind: 'metadata-changed', topics: [], deleted: [], cluster: null, ...fields } as Message)
+  const change = (fields: object): void =>
+    kit.system.tell(
+      networkId,
+      { kind: 'metadata-changed', topics: [], deleted: [], cluster: null, ...fields } as Message
+    )
   change({ cluster: clusterImage([brokerImage(1), brokerImage(3)]) })
   t.strictSame(await leaders(), [[1, 3], [[topic, [-1, 3, -1, -1, 1]]]], 'broker 2 is gone, 3 is back')
   change({ topics: [{ name: topic, id: topicId, config: {}, partitions: [partitionImage({ leader: 3 })] }] })
@@ -109,7 +190,10 @@ t.test('changes of topics and of the cluster are taken in as they come', async t
 })
 
 t.test('ApiVersions: the level that all brokers understand, and what this one could', async t => {
-  const kit = await NetworkKit.open(t, { cluster: clusterImage(brokers, { featureLevel: 2 }), network: { features: { min: 1, max: 3 } } })
+  const kit = await NetworkKit.open(t, {
+    cluster: clusterImage(brokers, { featureLevel: 2 }),
+    network: { features: { min: 1, max: 3 } }
+  })
   const client = await kit.connect(t)
   const answer = await client.call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
   t.strictSame(answer.supportedFeatures, [{ name: 'ringmq.version', minVersion: 1, maxVersion: 3 }])
@@ -118,31 +202,59 @@ t.test('ApiVersions: the level that all brokers understand, and what this one co
   t.equal((await client.call(apiVersions, 0, {})).errorCode, 0)
   const supported = { minVersion: featureRange.min, maxVersion: featureRange.max }
   const early = await NetworkKit.open(t, { cluster: clusterImage(brokers, { featureLevel: 0 }) })
-  t.match(await (await early.connect(t)).call(apiVersions, 3, {}), { supportedFeatures: [{ name: 'ringmq.version', ...supported }], finalizedFeaturesEpoch: -1, finalizedFeatures: [] })
+  t.match(await (await early.connect(t)).call(apiVersions, 3, {}), {
+    supportedFeatures: [{ name: 'ringmq.version', ...supported }],
+    finalizedFeaturesEpoch: -1,
+    finalizedFeatures: []
+  })
 })
 
-t.test('ApiVersions: clients hear of transactions under Kafka\'s own name, once all brokers have them', async t => {
+t.test("ApiVersions: clients hear of transactions under Kafka's own name, once all brokers have them", async t => {
   const name = 'transaction.version'
   const clientAt = async (featureLevel: number): Promise<RawClient> =>
-    await (await NetworkKit.open(t, { cluster: clusterImage(brokers, { featureLevel }), network: { features: { min: 1, max: 5 } } })).connect(t)
-  const before = await (await clientAt(4)).call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
+    await (await NetworkKit.open(t, {
+      cluster: clusterImage(brokers, { featureLevel }),
+      network: { features: { min: 1, max: 5 } }
+    })).connect(t)
+  const before = await (await clientAt(4)).call(apiVersions, 4, {
+    clientSoftwareName: 'test',
+    clientSoftwareVersion: '1'
+  })
   t.match(before.supportedFeatures[1], { name, minVersion: 2, maxVersion: 2 })
   t.equal(before.finalizedFeatures.length, 1)
-  const after = await (await clientAt(5)).call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
+  const after = await (await clientAt(5)).call(apiVersions, 4, {
+    clientSoftwareName: 'test',
+    clientSoftwareVersion: '1'
+  })
   t.match(after.finalizedFeatures[1], { name, maxVersionLevel: 2, minVersionLevel: 2 })
 })
 
 t.test('before the controller has told of any broker there is this one', async t => {
-  const kit = await NetworkKit.open(t, { images: [], cluster: clusterImage([], { controller: -1 as never, self: -1 as never }) })
+  const kit = await NetworkKit.open(t, {
+    images: [],
+    cluster: clusterImage([], { controller: -1 as never, self: -1 as never })
+  })
   const client = await kit.connect(t)
-  t.strictSame((await client.call(metadata, 1, { topics: [] })).brokers, [{ nodeId: 1, host: '127.0.0.1', port: 1, rack: null }])
-  t.match(await client.call(describeCluster, 2, { includeFencedBrokers: true }), { brokers: [{ brokerId: 1, host: '127.0.0.1' }], controllerId: 1 })
+  t.strictSame((await client.call(metadata, 1, { topics: [] })).brokers, [{
+    nodeId: 1,
+    host: '127.0.0.1',
+    port: 1,
+    rack: null
+  }])
+  t.match(await client.call(describeCluster, 2, { includeFencedBrokers: true }), {
+    brokers: [{ brokerId: 1, host: '127.0.0.1' }],
+    controllerId: 1
+  })
 })
 
 t.test('DescribeTopicPartitions: a cursor before the first partition begins there', async t => {
   const kit = await NetworkKit.open(t, { images, cluster })
   const client = await kit.connect(t)
-  const { topics, nextCursor } = await client.call(describeTopicPartitions, 0, { topics: [{ name: topic }], responsePartitionLimit: 2, cursor: { topicName: topic, partitionIndex: -1 } })
+  const { topics, nextCursor } = await client.call(describeTopicPartitions, 0, {
+    topics: [{ name: topic }],
+    responsePartitionLimit: 2,
+    cursor: { topicName: topic, partitionIndex: -1 }
+  })
   t.strictSame(topics[0]!.partitions.map(({ index }) => index), [0, 1])
   t.strictSame(nextCursor, { topicName: topic, partitionIndex: 2 })
 })

@@ -10,13 +10,34 @@ t.setTimeout(600_000)
 t.test('clients that do not know of offsets that are not available yet are told of a leader that is not', async t => {
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation }: AnyMessage, out) => {
-      out.tell(replyTo, { kind: 'listed-offset', correlation, errorCode: ErrorCode.OFFSET_NOT_AVAILABLE, offset: -1, leaderEpoch: -1, plan: null } as Message)
+      out.tell(
+        replyTo,
+        {
+          kind: 'listed-offset',
+          correlation,
+          errorCode: ErrorCode.OFFSET_NOT_AVAILABLE,
+          offset: -1,
+          leaderEpoch: -1,
+          plan: null
+        } as Message
+      )
     }
   })
   const client = await kit.connect(t)
   const codes: number[] = []
-  for (const version of [1, 4, 5, 10]) codes.push((await client.call(listOffsets, version, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }] })).topics[0]!.partitions[0]!.errorCode)
-  t.strictSame(codes, [ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.OFFSET_NOT_AVAILABLE, ErrorCode.OFFSET_NOT_AVAILABLE])
+  for (const version of [1, 4, 5, 10]) {
+    codes.push(
+      (await client.call(listOffsets, version, {
+        topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }]
+      })).topics[0]!.partitions[0]!.errorCode
+    )
+  }
+  t.strictSame(codes, [
+    ErrorCode.LEADER_NOT_AVAILABLE,
+    ErrorCode.LEADER_NOT_AVAILABLE,
+    ErrorCode.OFFSET_NOT_AVAILABLE,
+    ErrorCode.OFFSET_NOT_AVAILABLE
+  ])
 })
 
 t.test('who reads committed messages only asks for their end', async t => {
@@ -24,11 +45,19 @@ t.test('who reads committed messages only asks for their end', async t => {
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation, committedOnly }: AnyMessage, out) => {
       asked.push(committedOnly)
-      out.tell(replyTo, { kind: 'listed-offset', correlation, errorCode: 0, offset: 3, leaderEpoch: 1, plan: null } as Message)
+      out.tell(
+        replyTo,
+        { kind: 'listed-offset', correlation, errorCode: 0, offset: 3, leaderEpoch: 1, plan: null } as Message
+      )
     }
   })
   const client = await kit.connect(t)
-  for (const isolationLevel of [0, 1]) await client.call(listOffsets, 2, { isolationLevel, topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }] })
+  for (const isolationLevel of [0, 1]) {
+    await client.call(listOffsets, 2, {
+      isolationLevel,
+      topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }]
+    })
+  }
   t.strictSame(asked, [false, true])
 })
 
@@ -37,15 +66,24 @@ t.test('a question that a version does not have is refused, and not taken for a 
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation, timestamp }: AnyMessage, out) => {
       asked.push(timestamp)
-      out.tell(replyTo, { kind: 'listed-offset', correlation, errorCode: 0, offset: -1, leaderEpoch: -1, plan: null } as Message)
+      out.tell(
+        replyTo,
+        { kind: 'listed-offset', correlation, errorCode: 0, offset: -1, leaderEpoch: -1, plan: null } as Message
+      )
     }
   })
   const client = await kit.connect(t)
   const first = { [-3]: 7, [-4]: 8, [-5]: 9, [-6]: 11 }
   for (const [timestamp, version] of Object.entries(first)) {
-    const ask = async (version: number): Promise<number> => (await client.call(listOffsets, version, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: Number(timestamp) }] }] })).topics[0]!.partitions[0]!.errorCode
+    const ask = async (version: number): Promise<number> =>
+      (await client.call(listOffsets, version, {
+        topics: [{ name: topic, partitions: [{ index: 0, timestamp: Number(timestamp) }] }]
+      })).topics[0]!.partitions[0]!.errorCode
     t.strictSame([await ask(version - 1), await ask(version)], [ErrorCode.UNSUPPORTED_VERSION, 0], timestamp)
   }
-  t.match(await client.call(listOffsets, 11, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -7 }] }] }), { topics: [{ partitions: [{ errorCode: ErrorCode.UNSUPPORTED_VERSION, offset: -1 }] }] })
+  t.match(
+    await client.call(listOffsets, 11, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -7 }] }] }),
+    { topics: [{ partitions: [{ errorCode: ErrorCode.UNSUPPORTED_VERSION, offset: -1 }] }] }
+  )
   t.strictSame(asked.toSorted(), [-3, -4, -5, -5], 'nothing is ever to be tiered')
 })

@@ -10,7 +10,17 @@ t.setTimeout(600_000)
 t.test('no majority gives a slot its partition', async t => {
   let errorCode: number = ErrorCode.NOT_CONTROLLER
   const kit = await NetworkKit.open(t, {
-    controller: (message, out) => out.tell(message.replyTo, { kind: 'slots-assigned', correlation: message.correlation, errorCode, errorMessage: null, partitions: errorCode === 0 ? [0] : [] } as never)
+    controller: (message, out) =>
+      out.tell(
+        message.replyTo,
+        {
+          kind: 'slots-assigned',
+          correlation: message.correlation,
+          errorCode,
+          errorMessage: null,
+          partitions: errorCode === 0 ? [0] : []
+        } as never
+      )
   })
   const client = await kit.connect(t)
   t.match(await client.call(orderedSlots, 0, { name: topic, slots: [7] }), { errorCode, partitions: [] })

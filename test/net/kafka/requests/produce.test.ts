@@ -17,21 +17,47 @@ for (const featureLevel of [transactionsTopic.level - 1, transactionsTopic.level
       cluster: clusterImage([brokerImage(ownNode)], { featureLevel }),
       react: (message, out) => {
         appends.push(message)
-        out.tell(message.replyTo, { kind: 'appended', correlation: message.correlation, errorCode, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 } as Message)
+        out.tell(
+          message.replyTo,
+          {
+            kind: 'appended',
+            correlation: message.correlation,
+            errorCode,
+            baseOffset: -1,
+            logAppendTimeMs: -1,
+            logStartOffset: -1
+          } as Message
+        )
       }
     })
     const client = await kit.connect(t)
     const append = async (version: number, transactionalId: string | null): Promise<number> => {
       const named = version >= 13 ? { topicId } : { name: topic }
-      const { topics } = await client.call(produce, version, { transactionalId, acks: -1, timeoutMs: 1000, topics: [{ ...named, partitions: [{ index: 0, records: batchOf(['x']) }] }] })
+      const { topics } = await client.call(produce, version, {
+        transactionalId,
+        acks: -1,
+        timeoutMs: 1000,
+        topics: [{ ...named, partitions: [{ index: 0, records: batchOf(['x']) }] }]
+      })
       return topics[0]!.partitions[0]!.errorCode
     }
-    t.same([await append(10, 'a'), await append(11, 'a'), await append(12, 'a'), await append(13, 'a'), await append(13, null)],
-      [INVALID_TXN_STATE, ...Array<number>(4).fill(TRANSACTION_ABORTABLE)])
+    t.same(
+      [
+        await append(10, 'a'),
+        await append(11, 'a'),
+        await append(12, 'a'),
+        await append(13, 'a'),
+        await append(13, null)
+      ],
+      [INVALID_TXN_STATE, ...Array<number>(4).fill(TRANSACTION_ABORTABLE)]
+    )
     const id = 'a'
-    t.same(appends.map(({ transaction }) => transaction), featureLevel < transactionsTopic.level
-      ? Array<undefined>(5).fill(undefined)
-      : [{ id, adds: false }, { id, adds: false }, { id, adds: true }, { id, adds: true }, undefined])
+    t.same(
+      appends.map(({ transaction }) => transaction),
+      featureLevel < transactionsTopic.level
+        ? Array<undefined>(5).fill(undefined)
+        : [{ id, adds: false }, { id, adds: false }, { id, adds: true }, { id, adds: true }, undefined]
+    )
     errorCode = CONCURRENT_TRANSACTIONS
     t.same([await append(11, 'a'), await append(12, 'a')], [NOT_ENOUGH_REPLICAS, CONCURRENT_TRANSACTIONS])
   })

@@ -7,13 +7,35 @@ import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { txnOffsetCommit } from '../../../../src/protocol/apis/txn-offset-commit.ts'
 import type { RawClient } from '../../../broker/raw-client.ts'
-import { type AnyMessage, brokerImage, clusterImage, NetworkKit, ownNode, partitionId, partitionImage, topic, topicId } from '../network-kit.ts'
+import {
+  type AnyMessage,
+  brokerImage,
+  clusterImage,
+  NetworkKit,
+  ownNode,
+  partitionId,
+  partitionImage,
+  topic,
+  topicId
+} from '../network-kit.ts'
 
-const { NONE, CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, PRODUCER_FENCED, TRANSACTION_ABORTABLE, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
+const {
+  NONE,
+  CONCURRENT_TRANSACTIONS,
+  INVALID_PRODUCER_EPOCH,
+  INVALID_TXN_STATE,
+  PRODUCER_FENCED,
+  TRANSACTION_ABORTABLE,
+  UNKNOWN_TOPIC_OR_PARTITION
+} = ErrorCode
 const versions = [0, 1, 2, 3, 4, 5]
 
 /** @param codeOf  what the coordinator says of each partition */
-async function open (t: Test, codeOf: () => number, featureLevel = transactionsTopic.level): Promise<{ client: RawClient, asked: AnyMessage[] }> {
+async function open (
+  t: Test,
+  codeOf: () => number,
+  featureLevel = transactionsTopic.level
+): Promise<{ client: RawClient, asked: AnyMessage[] }> {
   const asked: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {
     cluster: clusterImage([brokerImage(ownNode)], { featureLevel }),
@@ -26,7 +48,12 @@ async function open (t: Test, codeOf: () => number, featureLevel = transactionsT
     react: (message, out) => {
       asked.push(message)
       const errorCodes = message.topics?.flatMap(({ partitions }: AnyMessage) => partitions.map(codeOf))
-      const groups = message.groups?.map(({ groupId }: AnyMessage) => ({ groupId, errorCode: NONE, topics: [], others: [] }))
+      const groups = message.groups?.map(({ groupId }: AnyMessage) => ({
+        groupId,
+        errorCode: NONE,
+        topics: [],
+        others: []
+      }))
       out.tell(message.replyTo, { kind: 'answer', correlation: message.correlation, errorCodes, groups } as Message)
     }
   })
@@ -38,27 +65,37 @@ const offset = { committedOffset: 9, committedMetadata: 'm' }
 
 async function codesOf (client: RawClient, version: number, fields: Partial<typeof request> = {}): Promise<number[]> {
   const { topics } = await client.call(txnOffsetCommit, version, {
-    ...request, ...fields, topics: [{ name: topic, partitions: [{ index: 0, ...offset }, { index: 99, ...offset }] }, { name: 'no-such-topic', partitions: [{ index: 0, ...offset }] }]
+    ...request,
+    ...fields,
+    topics: [
+      { name: topic, partitions: [{ index: 0, ...offset }, { index: 99, ...offset }] },
+      { name: 'no-such-topic', partitions: [{ index: 0, ...offset }] }
+    ]
   })
   return topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode))
 }
 
 t.test('the coordinator gets what exists, by the ids of topics', async t => {
   const { client, asked } = await open(t, () => NONE)
-  for (const version of versions) t.strictSame(await codesOf(client, version), [NONE, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_OR_PARTITION])
-  t.match(asked, versions.map(version => ({
-    kind: 'transaction-offset-commit',
-    transactionalId: 'a',
-    groupId: 'g',
-    producerId: 7,
-    epoch: 3,
-    generation: -1,
-    memberId: '',
-    instanceId: null,
-    connection: Number,
-    adds: version >= 5,
-    topics: [{ id: topicId, partitions: [{ partition: 0, offset: 9, leaderEpoch: -1, metadata: 'm' }] }]
-  })))
+  for (const version of versions) {
+    t.strictSame(await codesOf(client, version), [NONE, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_OR_PARTITION])
+  }
+  t.match(
+    asked,
+    versions.map(version => ({
+      kind: 'transaction-offset-commit',
+      transactionalId: 'a',
+      groupId: 'g',
+      producerId: 7,
+      epoch: 3,
+      generation: -1,
+      memberId: '',
+      instanceId: null,
+      connection: Number,
+      adds: version >= 5,
+      topics: [{ id: topicId, partitions: [{ partition: 0, offset: 9, leaderEpoch: -1, metadata: 'm' }] }]
+    }))
+  )
 })
 
 t.test('older versions get errors that their clients survive', async t => {
@@ -69,8 +106,14 @@ t.test('older versions get errors that their clients survive', async t => {
     return await Promise.all(versions.map(async version => (await codesOf(client, version))[0]!))
   }
   t.strictSame(await all(PRODUCER_FENCED), versions.map(() => INVALID_PRODUCER_EPOCH))
-  t.strictSame(await all(TRANSACTION_ABORTABLE), versions.map(version => version < 4 ? INVALID_TXN_STATE : TRANSACTION_ABORTABLE))
-  t.strictSame(await all(CONCURRENT_TRANSACTIONS), versions.map(version => version < 5 ? UNKNOWN_TOPIC_OR_PARTITION : CONCURRENT_TRANSACTIONS))
+  t.strictSame(
+    await all(TRANSACTION_ABORTABLE),
+    versions.map(version => version < 4 ? INVALID_TXN_STATE : TRANSACTION_ABORTABLE)
+  )
+  t.strictSame(
+    await all(CONCURRENT_TRANSACTIONS),
+    versions.map(version => version < 5 ? UNKNOWN_TOPIC_OR_PARTITION : CONCURRENT_TRANSACTIONS)
+  )
   t.strictSame(await all(ErrorCode.ILLEGAL_GENERATION), versions.map(() => ErrorCode.ILLEGAL_GENERATION))
 })
 
@@ -93,6 +136,8 @@ t.test('a late one ends its connection', async t => {
 
 t.test('consumers say whether they want stable offsets only', async t => {
   const { client, asked } = await open(t, () => NONE)
-  for (const requireStable of [false, true]) await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }], requireStable })
+  for (const requireStable of [false, true]) {
+    await client.call(offsetFetch, 8, { groups: [{ groupId: 'g', topics: null }], requireStable })
+  }
   t.match(asked, [{ kind: 'offset-fetch', requiresStable: false }, { kind: 'offset-fetch', requiresStable: true }])
 })
