@@ -30,7 +30,7 @@ import type { LinkEnds } from './link.ts'
 import { Links } from './links.ts'
 import { ActorLifecycle } from './actor-lifecycle.ts'
 import { Mailbox } from './mailbox.ts'
-import { ActorState, Placement, stateOf, threadOf } from './placement.ts'
+import { ActorState, type Place, Placement, stateOf, threadOf } from './placement.ts'
 import { memoryOf } from './ring.ts'
 import { nodeScheduler, type Scheduler } from './scheduler.ts'
 import { type ActorDown, endMark, reasonOf, systemId, type SystemMessage } from './system-messages.ts'
@@ -303,18 +303,21 @@ export class ActorSystem implements CellHost {
   // ---- The way of a message
 
   #ask (to: ActorId, message: Request, deadlineMs: number): void {
-    if (this.#asks.open(message.replyTo, message.correlation, to, this.placement.lookup(to), this.now + deadlineMs)) {
-      this.#route(to, message)
+    // Another thread can begin a move at any time. With two lookups, a request could be held for the next incarnation
+    // and yet fail with the previous one: its sender would retry what is carried out.
+    const place = this.placement.lookup(to)
+    if (this.#asks.open(message.replyTo, message.correlation, to, place, this.now + deadlineMs)) {
+      this.#route(to, message, place)
     } else this.#refuse(message, 'mailbox-full')
   }
 
-  #route (to: ActorId, message: Message): void {
+  #route (to: ActorId, message: Message, place?: Place): void {
     const cell = this.#cells[to]
     if (cell !== undefined && cell.state === ActorState.running) {
       this.#deliver(cell, message)
       return
     }
-    const place = this.placement.lookup(to)
+    place ??= this.placement.lookup(to)
     const state = stateOf(place)
     // An answer never waits: the requests of an actor that moves end with its incarnation.
     if (!isReply(message) && (state === ActorState.moving || this.#held.has(to))) {

@@ -3,7 +3,8 @@ import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
 import type { Actor, Outbox, Request } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
-import { ActorState, Placement } from '../../src/runtime/placement.ts'
+import { ActorState, Placement, stateOf } from '../../src/runtime/placement.ts'
+import { RingMesh } from '../../src/runtime/ring-mesh.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
 import type { ActorSystemOptions } from '../../src/runtime/system-options.ts'
 import { VirtualScheduler } from './virtual-scheduler.ts'
@@ -467,4 +468,42 @@ t.test('a stop waits for a factory that still runs, and closes what it made', as
   await stopped
   t.same(order, ['start refused', 'closed', 'stopped'])
   await system.close()
+})
+
+t.test('a request gets its response if the target begins to move while the request is sent', async t => {
+  const [here, there] = [0, 1] as [ThreadIndex, ThreadIndex]
+  const mesh = new RingMesh({ threads: 2, ringBytes: 4096, ringFirstSequence: 0 })
+  const placement = new Placement()
+  const open = (thread: ThreadIndex): Setup =>
+    setup({ thread, placement, words: mesh.wordsOf(thread), links: mesh.allEndsOf(thread) })
+  const [near, far] = [open(here), open(there)]
+  t.teardown(async () => await Promise.all([near.system.close(), far.system.close()]))
+  const settle = async (): Promise<void> => {
+    for (let round = 0; round < 3; round++) {
+      for (const { system, scheduler } of [near, far]) {
+        // Begins a turn without waiting for the doorbell.
+        system.followDate()
+        await scheduler.settle()
+      }
+    }
+  }
+  const client = await near.start(1, new Probe())
+  const before = await far.start(2, new Probe(echo))
+
+  // The supervisor's thread writes the table just after the sender has read it.
+  placement.lookup = actor => {
+    const place = Placement.prototype.lookup.call(placement, actor)
+    if (actor === 2 && stateOf(place) === ActorState.running) placement.set(actor, here, ActorState.moving)
+    return place
+  }
+  near.system.ask(id(2), { kind: 'ping', replyTo: id(1), correlation: 1 }, 60_000)
+  placement.lookup = Placement.prototype.lookup
+  near.system.markEnd(id(2), there)
+  await Promise.all([far.system.leave(id(2)), settle()])
+  await settle()
+  const after = await near.start(2, new Probe(echo))
+  await settle()
+
+  t.same([...before.kinds(), ...after.kinds()], ['ping'])
+  t.same(client.kinds(), ['pong'])
 })
