@@ -45,7 +45,7 @@ function apiTable (): string {
 function jobTable (): string {
   const checks = [...new Set(ofJobs.flatMap(({ checks }) => Object.keys(checks)))].sort()
   const rows = ofJobs.map(({ title, language, version, checks }) => [title, language, version, result(checks)])
-  return `${table(['client', 'language', 'version', 'result'], rows)}\n\nThe checks: ${checks.join('; ')}.`
+  return `${table(['client', 'language', 'version', 'result'], rows)}\n\nChecks run: ${checks.join('; ')}.`
 }
 
 const table = (heads: readonly string[], rows: ReadonlyArray<readonly string[]>): string =>

@@ -29,7 +29,7 @@ function errorTable (): string {
   const rows = Object.entries(ErrorCode).sort(([, a], [, b]) => a - b).map(([name, code]) =>
     `| ${code} | ${name} | ${isRetriable(code) ? 'yes' : ''} |`
   )
-  return ['| code | name | clients try again |', '|---|---|---|', ...rows].join('\n')
+  return ['| code | name | retriable |', '|---|---|---|', ...rows].join('\n')
 }
 
 function layouts (): string {

@@ -8,7 +8,7 @@
  * | before the ids are noted, and the coordinator has not heard of it | the member asks for offsets only when the coordinator knows the same ids |
  * | before a fetch | fetches name the id, and are refused. The member joins again, and notes the new id |
  * | before a commit, also a manual or a late one | commits name the id, and are refused. The member leaves these offsets out |
- * | before a commit to a broker that takes only names | the member first asks for the id, and leaves these offsets out. A short window stays: see docs/roadmap.md |
+ * | before a commit to a broker that takes only names | the member first asks for the id, and leaves these offsets out. A short window stays: see docs/guides/sdk.md |
  * | before a transaction stores offsets, which has only names | the same broker is asked for the id afterwards, and the transaction is aborted |
  * | after offsets are stored | they belong to the old topic, and are deleted with it |
  */

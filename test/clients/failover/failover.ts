@@ -113,7 +113,7 @@ function groupsMoveIntoLog (): Play {
   }
 }
 
-/** As docs/operations/install.md says. The program of that time has all groups in memory, on the live broker with the lowest number. */
+/** As docs/operations/upgrade.md says. The program of that time has all groups in memory, on the live broker with the lowest number. */
 function firstReleaseIsUpgraded (root: string): Play {
   const isOld = new Set([0, 1, 2])
   return {
