@@ -41,7 +41,7 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
   // The pending store is a part of the partition's actor.
   'src/actors/pending/': ['src/actors/partition/', 'src/actors/jobs/', 'src/broker/'],
   // Handlers of requests use what src/net/kafka/request-context.ts offers.
-  'src/net/kafka/network.ts': ['src/broker/'],
+  'src/net/kafka/kafka-server.ts': ['src/broker/'],
   'src/net/kafka/': ['src/broker/'],
   'src/net/http/': ['src/broker/'],
   'src/net/beanstalk/': ['src/broker/'],

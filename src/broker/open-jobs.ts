@@ -4,10 +4,10 @@ import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { Metric, MetricRow } from '../base/metrics/metrics.ts'
 import { JobsServer } from '../net/beanstalk/jobs-server.ts'
-import type { Network } from '../net/kafka/network.ts'
+import type { Network } from '../net/kafka/kafka-server.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { peersId, type ReactorInit } from './actor-specs.ts'
-import { JobsLeader } from './jobs-leader.ts'
+import { JobsLeader } from '../net/beanstalk/jobs-leader.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
 /** For bodies that come or are on their way. */

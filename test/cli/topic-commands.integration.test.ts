@@ -11,7 +11,7 @@ import {
   partitionImage,
   topic,
   topicId
-} from '../net/kafka/network-kit.ts'
+} from '../net/network-kit.ts'
 import { openBroker } from '../broker/kit.ts'
 import { serveApis } from '../client/kit.ts'
 import { type Output, runHere } from './in-process.ts'

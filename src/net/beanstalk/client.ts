@@ -14,7 +14,7 @@ import { readCommand, type Command } from './commands.ts'
 import type { JobAsker, JobQuestion } from './jobs-port.ts'
 import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
-import type { SessionHost } from './session-host.ts'
+import type { SessionHost } from './client-host.ts'
 import { yamlTubes } from './stats.ts'
 import { writeAnswer, yamlAnswer } from './write-answer.ts'
 

@@ -3,7 +3,7 @@ import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../conn
 import { Client, type ClientLine } from './client.ts'
 import { Input, type InputOwner } from './input.ts'
 import { Line } from './line.ts'
-import type { SessionHost } from './session-host.ts'
+import type { SessionHost } from './client-host.ts'
 
 /** Answers that wait for the end of the turn; above it no further command begins. */
 const textBytesMax = 1024 * 1024

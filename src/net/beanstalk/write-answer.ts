@@ -4,7 +4,7 @@ import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { answers, words, type AnswerText } from './answer-text.ts'
 import type { Command } from './commands.ts'
-import type { SessionHost } from './session-host.ts'
+import type { SessionHost } from './client-host.ts'
 import { jobStats, serverStats, tubeStats, yamlTubes } from './stats.ts'
 
 /** What a command says that has done what it was to do. */

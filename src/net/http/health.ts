@@ -1,6 +1,6 @@
 /** What GET /health answers. */
 import { noNode } from '../../actors/controller/messages.ts'
-import type { MetadataCache } from '../metadata-cache.ts'
+import type { MetadataCache } from '../gateway/metadata-cache.ts'
 
 export interface HealthFacts {
   readonly node: string

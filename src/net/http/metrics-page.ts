@@ -5,7 +5,7 @@
 import { type Metric, type MetricRow, metricList, metricRows } from '../../base/metrics/metrics.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { topicMetricList } from '../../base/metrics/topic-metrics.ts'
-import type { OwnPartitions } from '../cluster-status.ts'
+import type { OwnPartitions } from '../gateway/cluster-status.ts'
 import { groupLines, type GroupLags } from './group-lines.ts'
 import { type ShownTubes, tubeLines } from './tube-lines.ts'
 

@@ -12,7 +12,7 @@
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { threadNodeId } from '../../base/domain/thread-node.ts'
-import type { MetadataCache } from '../metadata-cache.ts'
+import type { MetadataCache } from '../gateway/metadata-cache.ts'
 
 export type ClientNode = Pick<BrokerImage, 'host' | 'port' | 'rack'> & { readonly nodeId: number }
 

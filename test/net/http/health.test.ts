@@ -1,7 +1,7 @@
 import t from 'tap'
 import { healthOf, type HealthFacts } from '../../../src/net/http/health.ts'
-import { MetadataCache } from '../../../src/net/metadata-cache.ts'
-import { brokerImage, clusterImage } from '../kafka/network-kit.ts'
+import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
+import { brokerImage, clusterImage } from '../network-kit.ts'
 
 function metadata (controller: number): MetadataCache {
   const cache = new MetadataCache()

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Question } from '../../questions.ts'
+import type { Question } from '../../gateway/actor-request.ts'
 import { askForClient } from './ask-one.ts'
 
 const timeoutMsMax = 120_000

@@ -3,7 +3,7 @@ import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { Exchange } from '../exchange.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Question } from '../../questions.ts'
+import type { Question } from '../../gateway/actor-request.ts'
 
 export interface Addressed {
   readonly target: ActorId

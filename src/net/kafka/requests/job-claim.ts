@@ -7,7 +7,7 @@ import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Question, Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange, Work } from '../exchange.ts'
-import type { Asker } from '../open-requests.ts'
+import type { Asker } from '../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../request-context.ts'
 import { undeliverableCode } from './undeliverable.ts'
 

@@ -1,5 +1,5 @@
 /** The job queue for clients of Kafka's protocol. Their requests go to the broker that leads `__jobs`; the topic is made when somebody asks for it first. */
-import type { Question } from '../../questions.ts'
+import type { Question } from '../../gateway/actor-request.ts'
 import {
   isRepeatable,
   ownIdBytesMax,

@@ -7,7 +7,7 @@
 import { noActor, noNode, type PartitionImage } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
-import type { MetadataCache } from '../../metadata-cache.ts'
+import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { ClientNode, ThreadAddresses } from '../thread-addresses.ts'
 

@@ -1,7 +1,7 @@
 /** Which replica a consumer reads from that says where it stands: one of its own rack, where that is allowed. */
 import { noNode, type PartitionImage } from '../../../actors/controller/messages.ts'
 import type { NodeId } from '../../../base/domain/ids.ts'
-import type { MetadataCache } from '../../metadata-cache.ts'
+import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 
 /**
  * The replica that the leader sends a client to: in sync, on a live broker of the client's rack. {@link noNode} where there is none,

@@ -17,7 +17,7 @@ import { listPartitionReassignments } from '../../../../src/protocol/apis/list-p
 import { unregisterBroker } from '../../../../src/protocol/apis/unregister-broker.ts'
 import { updateFeatures } from '../../../../src/protocol/apis/update-features.ts'
 import type { RawClient } from '../../../broker/raw-client.ts'
-import { type AnyMessage, brokerImage, NetworkKit } from '../network-kit.ts'
+import { type AnyMessage, brokerImage, NetworkKit } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -25,7 +25,7 @@ import {
   partitionImage,
   topic,
   topicId
-} from '../network-kit.ts'
+} from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -1,7 +1,7 @@
 /** What a fetch costs while it waits: as much as there are partitions, not more. */
 import t from 'tap'
 import { until } from '../../../until.ts'
-import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../network-kit.ts'
+import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'
 import { fetchFrom, partitionsOf } from '../../../broker/requests.ts'
 
 t.setTimeout(600_000)

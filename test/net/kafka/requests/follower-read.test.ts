@@ -15,7 +15,7 @@ import {
   partitionImage,
   topic,
   topicId
-} from '../network-kit.ts'
+} from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -6,7 +6,7 @@ import type { TopicId } from '../../../../src/base/domain/ids.ts'
 import { internalConfig, jobsTopic } from '../../../../src/base/domain/internal-topics.ts'
 import { jobReserve } from '../../../../src/protocol/apis/job-reserve.ts'
 import { until } from '../../../until.ts'
-import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../network-kit.ts'
+import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../../network-kit.ts'
 
 const jobs = {
   name: jobsTopic.name,

@@ -5,9 +5,9 @@ import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import type { RequestOptions } from '../../../../src/net/kafka/request-context.ts'
 import { LeaderHints } from '../../../../src/net/kafka/requests/leader-hints.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
-import { MetadataCache } from '../../../../src/net/metadata-cache.ts'
+import { MetadataCache } from '../../../../src/net/gateway/metadata-cache.ts'
 import { Placement, threadOf } from '../../../../src/runtime/placement.ts'
-import { brokerImage, clusterImage, partitionImage } from '../network-kit.ts'
+import { brokerImage, clusterImage, partitionImage } from '../../network-kit.ts'
 
 t.test('a partition that has left this broker, while the image still names it as the leader, gets no hint', async t => {
   const placement = new Placement()

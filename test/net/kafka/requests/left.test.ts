@@ -5,7 +5,7 @@ import { joinGroup } from '../../../../src/protocol/apis/join-group.ts'
 import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
 import { syncGroup } from '../../../../src/protocol/apis/sync-group.ts'
 import { until } from '../../../until.ts'
-import { type AnyMessage, NetworkKit, topic } from '../network-kit.ts'
+import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { describeLogDirs } from '../../../../src/protocol/apis/describe-log-dirs.ts'
-import { type AnyMessage, NetworkKit, partitionId, partitionImage, topic } from '../network-kit.ts'
+import { type AnyMessage, NetworkKit, partitionId, partitionImage, topic } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

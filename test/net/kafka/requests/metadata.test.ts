@@ -8,7 +8,7 @@ import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { describeCluster } from '../../../../src/protocol/apis/describe-cluster.ts'
 import { describeTopicPartitions } from '../../../../src/protocol/apis/describe-topic-partitions.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
-import { brokerImage, clusterImage, networkId, NetworkKit, partitionImage, topic, topicId } from '../network-kit.ts'
+import { brokerImage, clusterImage, networkId, NetworkKit, partitionImage, topic, topicId } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
-import { type AnyMessage, NetworkKit, topic } from '../network-kit.ts'
+import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

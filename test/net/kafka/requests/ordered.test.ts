@@ -3,7 +3,7 @@ import t from 'tap'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { metrics } from '../../../../src/base/metrics/metrics.ts'
 import { orderedSlots } from '../../../../src/protocol/apis/ordered-slots.ts'
-import { NetworkKit, topic } from '../network-kit.ts'
+import { NetworkKit, topic } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

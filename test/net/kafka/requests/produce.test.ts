@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { transactionsTopic } from '../../../../src/base/domain/internal-topics.ts'
 import { produce } from '../../../../src/protocol/apis/produce.ts'
 import { batchOf } from '../../../broker/requests.ts'
-import { type AnyMessage, brokerImage, clusterImage, NetworkKit, ownNode, topic, topicId } from '../network-kit.ts'
+import { type AnyMessage, brokerImage, clusterImage, NetworkKit, ownNode, topic, topicId } from '../../network-kit.ts'
 
 const { CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE, NOT_ENOUGH_REPLICAS, TRANSACTION_ABORTABLE } = ErrorCode
 

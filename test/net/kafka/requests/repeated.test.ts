@@ -9,7 +9,7 @@ import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { zeroUuid } from '../../../../src/protocol/schema.ts'
-import { type AnyMessage, NetworkKit, topic, topicId } from '../network-kit.ts'
+import { type AnyMessage, NetworkKit, topic, topicId } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 

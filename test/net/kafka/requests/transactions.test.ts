@@ -28,7 +28,7 @@ import {
   partitionImage,
   topic,
   topicId
-} from '../network-kit.ts'
+} from '../../network-kit.ts'
 
 const {
   NONE,

@@ -6,7 +6,7 @@ import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from 
 import { groupPartition } from '../../base/domain/group-partition.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { type InternalTopic, isInternal } from '../../base/domain/internal-topics.ts'
-import type { MetadataCache } from '../metadata-cache.ts'
+import type { MetadataCache } from './metadata-cache.ts'
 
 export class CoordinatorTopic {
   readonly #metadata: MetadataCache

@@ -1,7 +1,7 @@
 /** What /cluster/status shows: the cluster as this broker's image has it, for monitoring systems and people with curl. */
-import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../actors/controller/messages.ts'
-import type { NodeId, TopicId } from '../base/domain/ids.ts'
-import { slotCounts } from '../base/domain/message-slots.ts'
+import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
+import type { NodeId, TopicId } from '../../base/domain/ids.ts'
+import { slotCounts } from '../../base/domain/message-slots.ts'
 
 export interface ClusterStatus {
   /** The active controller, null while none is known. */

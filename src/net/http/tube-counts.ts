@@ -1,9 +1,9 @@
 /** The tubes of the job queue for the metrics page, at the broker that leads it. */
-import type { TubesListed } from '../actors/jobs/messages.ts'
-import { noActor } from '../actors/controller/messages.ts'
-import { jobsTopic } from '../base/domain/internal-topics.ts'
-import type { ShownTubes } from '../net/http/tube-lines.ts'
-import type { Network } from '../net/kafka/network.ts'
+import type { TubesListed } from '../../actors/jobs/messages.ts'
+import { noActor } from '../../actors/controller/messages.ts'
+import { jobsTopic } from '../../base/domain/internal-topics.ts'
+import type { ShownTubes } from './tube-lines.ts'
+import type { Network } from '../kafka/kafka-server.ts'
 
 /** Longest wait: the page is needed most when something hangs. */
 const answerMsMax = 1000

@@ -8,21 +8,21 @@
  *
  * A leader that loses power refuses nothing. Its requests count as undelivered soon after another one leads.
  */
-import { isRepeatable, type JobDone, type UseTubes } from '../actors/jobs/messages.ts'
-import type { TopicsCreated } from '../actors/controller/messages.ts'
-import { ErrorCode } from '../base/domain/error-code.ts'
-import type { ActorId } from '../base/domain/ids.ts'
-import { jobsTopic } from '../base/domain/internal-topics.ts'
-import type { Logger } from '../base/logging/logger.ts'
-import { NumberMap } from '../base/collections/number-map.ts'
-import { type Chance, uint53 } from '../base/prng.ts'
-import type { JobAsker, JobNotice, JobQuestion, JobsPort } from '../net/beanstalk/jobs-port.ts'
-import type { Network } from '../net/kafka/network.ts'
-import type { Asker } from '../net/kafka/open-requests.ts'
-import type { TimeWaiter } from '../net/kafka/request-context.ts'
-import { addressTo, type Leader, leaderOf } from '../net/partition-leaders.ts'
-import type { TellPartition } from '../replica/link-messages.ts'
-import { type Reply, type Undeliverable, undeliverable } from '../runtime/actor.ts'
+import { isRepeatable, type JobDone, type UseTubes } from '../../actors/jobs/messages.ts'
+import type { TopicsCreated } from '../../actors/controller/messages.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { jobsTopic } from '../../base/domain/internal-topics.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { NumberMap } from '../../base/collections/number-map.ts'
+import { type Chance, uint53 } from '../../base/prng.ts'
+import type { JobAsker, JobNotice, JobQuestion, JobsPort } from './jobs-port.ts'
+import type { Network } from '../kafka/kafka-server.ts'
+import type { Asker } from '../gateway/requests-in-flight.ts'
+import type { TimeWaiter } from '../kafka/request-context.ts'
+import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
+import type { TellPartition } from '../../replica/link-messages.ts'
+import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
 
 const makeTopicMs = 5000
 /** Between two attempts to have it made. */

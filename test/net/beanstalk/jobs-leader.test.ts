@@ -1,20 +1,20 @@
 /** Clients of beanstalkd's protocol, a real network actor, and jobs in the memory of an actor that leads them or does not. */
 import t, { type Test } from 'tap'
-import type { JobRequest } from '../../src/actors/jobs/messages.ts'
-import type { TopicImage } from '../../src/actors/controller/messages.ts'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
-import type { NodeId, TopicId } from '../../src/base/domain/ids.ts'
-import { jobsTopic } from '../../src/base/domain/internal-topics.ts'
-import { silentLogger } from '../../src/base/logging/logger.ts'
-import { seededChance } from '../../src/base/prng.ts'
-import { JobsLeader } from '../../src/broker/jobs-leader.ts'
-import { JobsServer } from '../../src/net/beanstalk/jobs-server.ts'
-import { Listener } from '../../src/net/listener.ts'
-import type { Message } from '../../src/runtime/actor.ts'
-import { MemoryLeader } from '../net/beanstalk/memory-leader.ts'
-import { play } from '../net/beanstalk/play.ts'
-import { scripts } from '../net/beanstalk/scripts.ts'
-import { readTranscript } from '../net/beanstalk/transcripts.ts'
+import type { JobRequest } from '../../../src/actors/jobs/messages.ts'
+import type { TopicImage } from '../../../src/actors/controller/messages.ts'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import type { NodeId, TopicId } from '../../../src/base/domain/ids.ts'
+import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { silentLogger } from '../../../src/base/logging/logger.ts'
+import { seededChance } from '../../../src/base/prng.ts'
+import { JobsLeader } from '../../../src/net/beanstalk/jobs-leader.ts'
+import { JobsServer } from '../../../src/net/beanstalk/jobs-server.ts'
+import { Listener } from '../../../src/net/listener.ts'
+import type { Message } from '../../../src/runtime/actor.ts'
+import { MemoryLeader } from './memory-leader.ts'
+import { play } from './play.ts'
+import { scripts } from './scripts.ts'
+import { readTranscript } from './transcripts.ts'
 import {
   brokerImage,
   clusterImage,
@@ -24,8 +24,8 @@ import {
   partitionImage,
   type AnyMessage,
   type React
-} from '../net/kafka/network-kit.ts'
-import { until } from '../until.ts'
+} from '../network-kit.ts'
+import { until } from '../../until.ts'
 
 const jobsImage = (leader: number = ownNode): TopicImage => ({
   name: jobsTopic.name,

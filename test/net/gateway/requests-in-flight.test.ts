@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ActorId } from '../../../src/base/domain/ids.ts'
-import { OpenRequests } from '../../../src/net/kafka/open-requests.ts'
+import { OpenRequests } from '../../../src/net/gateway/requests-in-flight.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 
 const reply = (correlation: number): Reply => ({ kind: 'answer', correlation })

@@ -9,9 +9,9 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import { transactionsTopic } from '../../base/domain/internal-topics.ts'
 import type { AskLeader, TopicUnknown } from '../../replica/link-messages.ts'
 import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
-import { addressTo, type Leader, leaderOf } from '../partition-leaders.ts'
-import type { Question } from '../questions.ts'
-import type { RequestContext } from './request-context.ts'
+import { addressTo, type Leader, leaderOf } from './partition-leaders.ts'
+import type { Question } from './actor-request.ts'
+import type { RequestContext } from '../kafka/request-context.ts'
 
 export class LeaderQuestions {
   readonly #context: RequestContext

@@ -5,13 +5,13 @@
  *  coordinators here ── committed offsets ──▶ leaders of the partitions, on any broker ── first offset, high watermark ──▶ lag
  * ```
  */
-import type { PartitionImage, TopicImage } from '../actors/controller/messages.ts'
-import type { CommittedGroup, CommittedListed } from '../actors/groups/messages.ts'
-import type { ActorId } from '../base/domain/ids.ts'
-import { isInternal } from '../base/domain/internal-topics.ts'
-import type { GroupLags, TopicLag } from '../net/http/group-lines.ts'
-import type { Network } from '../net/kafka/network.ts'
-import type { Reply } from '../runtime/actor.ts'
+import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
+import type { CommittedGroup, CommittedListed } from '../../actors/groups/messages.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { isInternal } from '../../base/domain/internal-topics.ts'
+import type { GroupLags, TopicLag } from './group-lines.ts'
+import type { Network } from '../kafka/kafka-server.ts'
+import type { Reply } from '../../runtime/actor.ts'
 import { partitionRanges, type PartitionRange, type WantedPartition } from './partition-ranges.ts'
 
 /** Longest wait for one coordinator. */

@@ -16,7 +16,7 @@ import {
   partitionId,
   partitionImage,
   topicId
-} from './network-kit.ts'
+} from '../network-kit.ts'
 
 const askerId = 20 as ActorId
 const place = { topicId: topicId as TopicId, partition: 0 }

@@ -9,10 +9,10 @@ import {
   type MetadataChanged,
   type PartitionImage,
   type TopicImage
-} from '../actors/controller/messages.ts'
-import { ErrorCode } from '../base/domain/error-code.ts'
-import type { NodeId, TopicId } from '../base/domain/ids.ts'
-import { isInternal } from '../base/domain/internal-topics.ts'
+} from '../../actors/controller/messages.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { NodeId, TopicId } from '../../base/domain/ids.ts'
+import { isInternal } from '../../base/domain/internal-topics.ts'
 
 const nobody: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
 

@@ -1,16 +1,16 @@
 /** The lag of consumer groups on the metrics pages of brokers. */
 import t, { type Test } from 'tap'
-import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
-import { Cluster } from '../../src/client/cluster/cluster.ts'
-import { GroupAdmin } from '../../src/client/admin/group-admin.ts'
-import type { Broker } from '../../src/index.ts'
-import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
-import { joinGroup } from '../../src/protocol/apis/join-group.ts'
-import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
-import { until } from '../until.ts'
-import { Brokers } from './brokers.ts'
-import { openBroker, openClient } from './kit.ts'
-import { append, batchOf, createTopic, deleteTopic } from './requests.ts'
+import { groupsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
+import type { Broker } from '../../../src/index.ts'
+import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
+import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
+import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
+import { until } from '../../until.ts'
+import { Brokers } from '../../broker/brokers.ts'
+import { openBroker, openClient } from '../../broker/kit.ts'
+import { append, batchOf, createTopic, deleteTopic } from '../../broker/requests.ts'
 
 t.setTimeout(600_000)
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { clusterStatus, ownPartitions } from '../../src/net/cluster-status.ts'
-import { brokerImage, clusterImage, partitionImage } from './kafka/network-kit.ts'
+import { clusterStatus, ownPartitions } from '../../../src/net/gateway/cluster-status.ts'
+import { brokerImage, clusterImage, partitionImage } from '../network-kit.ts'
 
 const cluster = clusterImage([brokerImage(2, { fenced: true }), brokerImage(1, { rack: 'a' }), brokerImage(3)], {
   controller: 3 as never,

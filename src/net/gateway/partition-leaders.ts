@@ -1,9 +1,9 @@
 /** Who leads a partition, as far as this broker has heard. Who is asked decides for itself whether it does. */
-import { noActor, noNode, type TopicImage } from '../actors/controller/messages.ts'
-import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../base/domain/ids.ts'
-import type { AskPartition } from '../replica/link-messages.ts'
+import { noActor, noNode, type TopicImage } from '../../actors/controller/messages.ts'
+import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../base/domain/ids.ts'
+import type { AskPartition } from '../../replica/link-messages.ts'
 import type { MetadataCache } from './metadata-cache.ts'
-import type { Question } from './questions.ts'
+import type { Question } from './actor-request.ts'
 
 /** An actor of this broker, or a replica on another one. */
 export type Leader = ActorId | { readonly to: MemberId, readonly group: RaftGroupKey }

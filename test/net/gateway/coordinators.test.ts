@@ -23,7 +23,7 @@ import {
   partitionId,
   partitionImage,
   type React
-} from './network-kit.ts'
+} from '../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -1,29 +1,29 @@
 /** A network actor with real sockets and real clients, in front of partitions that do what the test says. */
 import type { Test } from 'tap'
-import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
-import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { partitionCodecs } from '../../src/actors/partition/codec.ts'
+import type { Message } from '../../src/base/effect.ts'
+import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import {
   type BrokerImage,
   type ClusterImage,
   noActor,
   type PartitionImage,
   type TopicImage
-} from '../../../src/actors/controller/messages.ts'
-import type { ActorId, NodeId, Term, ThreadIndex } from '../../../src/base/domain/ids.ts'
-import { createMetrics, MetricRow } from '../../../src/base/metrics/metrics.ts'
-import { silentLogger } from '../../../src/base/logging/logger.ts'
-import type { FetchReader } from '../../../src/net/kafka/fetch-reader.ts'
-import { Listener } from '../../../src/net/listener.ts'
-import { Network, type NetworkOptions } from '../../../src/net/kafka/network.ts'
-import type { Actor, Outbox } from '../../../src/runtime/actor.ts'
-import { ActorSystem } from '../../../src/runtime/actor-system.ts'
-import { Codecs } from '../../../src/runtime/codec.ts'
-import { Credits } from '../../../src/runtime/credit.ts'
-import { createPlacement, Placement } from '../../../src/runtime/placement.ts'
-import type { RuntimeEvent } from '../../../src/runtime/runtime-event.ts'
-import { RawClient } from '../../broker/raw-client.ts'
-import { until } from '../../until.ts'
+} from '../../src/actors/controller/messages.ts'
+import type { ActorId, NodeId, Term, ThreadIndex } from '../../src/base/domain/ids.ts'
+import { createMetrics, MetricRow } from '../../src/base/metrics/metrics.ts'
+import { silentLogger } from '../../src/base/logging/logger.ts'
+import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
+import { Listener } from '../../src/net/listener.ts'
+import { Network, type NetworkOptions } from '../../src/net/kafka/kafka-server.ts'
+import type { Actor, Outbox } from '../../src/runtime/actor.ts'
+import { ActorSystem } from '../../src/runtime/actor-system.ts'
+import { Codecs } from '../../src/runtime/codec.ts'
+import { Credits } from '../../src/runtime/credit.ts'
+import { createPlacement, Placement } from '../../src/runtime/placement.ts'
+import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
+import { RawClient } from '../broker/raw-client.ts'
+import { until } from '../until.ts'
 
 export const networkId = 0 as ActorId
 export const partitionId = 5 as ActorId

@@ -7,7 +7,7 @@
 import { noActor, noNode, type BrokerImage } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { groupsTopic, isClosed } from '../../base/domain/internal-topics.ts'
-import type { MetadataCache } from '../metadata-cache.ts'
+import type { MetadataCache } from './metadata-cache.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 
 export class Coordinators {

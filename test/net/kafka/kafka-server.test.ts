@@ -11,7 +11,7 @@ import { ActorState } from '../../../src/runtime/placement.ts'
 import { append, fetchFrom, partitionsOf } from '../../broker/requests.ts'
 import { requestFrame } from '../../broker/raw-client.ts'
 import { until } from '../../until.ts'
-import { type AnyMessage, appended, fetched, networkId, NetworkKit, partitionId, topic } from './network-kit.ts'
+import { type AnyMessage, appended, fetched, networkId, NetworkKit, partitionId, topic } from '../network-kit.ts'
 
 t.setTimeout(600_000)
 

@@ -1,12 +1,12 @@
 /** The first offset and the high watermark of many partitions. Their leaders say it: actors of this broker, and other brokers, which are asked as clients ask. */
 import { setImmediate } from 'node:timers/promises'
-import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../actors/controller/messages.ts'
-import { type ListedOffset, offsetQuery } from '../actors/partition/messages.ts'
-import { ErrorCode } from '../base/domain/error-code.ts'
-import { Connection } from '../client/cluster/connection.ts'
-import { ConnectionError } from '../client/errors/connection-error.ts'
-import type { Network } from '../net/kafka/network.ts'
-import { listOffsets } from '../protocol/apis/list-offsets.ts'
+import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
+import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { Connection } from '../../client/cluster/connection.ts'
+import { ConnectionError } from '../../client/errors/connection-error.ts'
+import type { Network } from '../kafka/kafka-server.ts'
+import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 
 export interface PartitionRange {
   readonly start: number
