@@ -29,6 +29,24 @@ const messageFile = /^src\/(actors\/[a-z-]+\/messages|replica\/link-messages)\.t
 /** What Raft groups say to each other, and how that looks in a frame: the links between brokers carry it. */
 const raftMessageFile = /^src\/raft\/(messages|wire)\.ts$/
 
+/** The metrics page reads the offsets of other brokers' partitions as a client does. No other file of src/net uses the client. */
+const remoteOffsets = {
+  path: 'src/net/http/partition-ranges.ts',
+  imports: ['src/client/cluster/connection.ts', 'src/client/errors/connection-error.ts']
+}
+
+const protocols = ['src/net/kafka/', 'src/net/beanstalk/', 'src/net/http/']
+/** All that a protocol may import of src/runtime. None of it can send a message: that takes the gateway. */
+const runtimeForProtocols = [
+  'Reply',
+  'Question',
+  'Undeliverable',
+  'undeliverable',
+  'TimerId',
+  'CreditWanted',
+  'Mailbox'
+]
+
 /** Rooms of their own: only these places may import their files, messages apart. */
 const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/actors/controller/active/': ['src/actors/controller/controller.ts'],
@@ -42,9 +60,11 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/actors/pending/': ['src/actors/partition/', 'src/actors/jobs/', 'src/broker/'],
   // Handlers of requests use what src/net/kafka/request-context.ts offers.
   'src/net/kafka/kafka-server.ts': ['src/broker/'],
+  // So the protocols import neither each other nor the peers, and the gateway imports none of them.
   'src/net/kafka/': ['src/broker/'],
   'src/net/http/': ['src/broker/'],
   'src/net/beanstalk/': ['src/broker/'],
+  'src/net/gateway/': [...protocols, 'src/broker/'],
   'src/net/peers/': ['src/broker/']
 }
 
@@ -118,6 +138,8 @@ const text = new Map(sources.map(path => [path, readFileSync(path, 'utf8')]))
 interface Import {
   readonly line: number
   readonly target: string
+  /** The names between the braces, or `*` for a whole module. */
+  readonly names: readonly string[]
   /** Types are gone when the program runs; what is imported late is loaded by who needs it. */
   readonly isType: boolean
   readonly isLate: boolean
@@ -131,6 +153,7 @@ function importsOf (path: string): Import[] {
     line: content.slice(0, match.index + match[0].length).split('\n').length,
     // The last two name the module of a thread without its ending, which depends on whether the code was built.
     target: match[1] ?? match[2] ?? match[3] ?? (match[4] === undefined ? `./${match[5]}.ts` : `${match[4]}.ts`),
+    names: /^\s*\w+ (?:type )?\{([^}]*)\}/.exec(match[0])?.[1]!.replace(/\btype |\bas \w+/g, '').match(/\w+/g) ?? ['*'],
     isType: /^\s*(import|export) type\b/.test(match[0]),
     isLate: match[1] === undefined && match[2] === undefined
   }))
@@ -159,7 +182,8 @@ t.test('every import follows the table', async t => {
       const to = folderOf(found)
       const allowed = to === folder || (to !== undefined && mayImport[folder]?.includes(to)) ||
         (folder === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
-        (folder === 'discovery' && messageFile.test(found))
+        (folder === 'discovery' && messageFile.test(found)) ||
+        (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
       if (!allowed) {
         t.fail(
           `${path}:${line} imports ${found}; src/${folder} may import ${mayImport[folder]?.join(', ') || 'nothing'}`
@@ -178,6 +202,19 @@ t.test('the rooms of a folder do not know each other', async t => {
       const [room, allowed] = rooms.find(([room]) => found.startsWith(room)) ?? []
       if (room === undefined || path.startsWith(room) || messageFile.test(found)) continue
       if (!isAt(path, allowed!)) t.fail(`${path}:${line} imports ${found}; of others only ${allowed!.join(', ')} may`)
+    }
+  }
+})
+
+t.test('protocols reach the actors only through the gateway', async t => {
+  for (const path of sources.filter(path => isAt(path, protocols))) {
+    for (const { line, target, names } of importsOf(path)) {
+      if (!resolved(path, target).startsWith('src/runtime/')) continue
+      for (const name of names) {
+        if (!runtimeForProtocols.includes(name)) {
+          t.fail(`${path}:${line} imports ${name} of the runtime; use the gateway`)
+        }
+      }
     }
   }
 })

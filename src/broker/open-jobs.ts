@@ -1,12 +1,10 @@
 /** Makes what serves clients of the job queue, on the thread that listens for them. */
 import { hostname, machine, version as osVersion } from 'node:os'
-import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { Metric, MetricRow } from '../base/metrics/metrics.ts'
 import { JobsServer } from '../net/beanstalk/jobs-server.ts'
-import type { Network } from '../net/kafka/kafka-server.ts'
-import type { ThreadContext } from '../runtime/program.ts'
-import { peersId, type ReactorInit } from './actor-specs.ts'
+import type { Gateway } from '../net/gateway/gateway.ts'
+import type { ReactorInit } from './actor-specs.ts'
 import { JobsLeader } from '../net/beanstalk/jobs-leader.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
@@ -14,10 +12,9 @@ import type { ReactorPorts } from './reactor-ports.ts'
 const memoryBytes = 64 << 20
 
 export interface OpenJobsOptions {
-  readonly context: ThreadContext<ReactorInit>
-  readonly config: BrokerConfig
+  readonly init: ReactorInit
   readonly ports: ReactorPorts
-  readonly network: Network
+  readonly gateway: Gateway
   readonly metrics: MetricRow
   readonly logger: Logger
   /** Returns the sum of a metric over all threads. */
@@ -26,10 +23,9 @@ export interface OpenJobsOptions {
 
 export function openJobs (
   {
-    context: { init, thread, threads },
-    config,
+    init,
     ports: { clock, chance, sockets, descriptors },
-    network,
+    gateway,
     metrics,
     logger,
     total
@@ -37,9 +33,9 @@ export function openJobs (
 ): JobsServer {
   const server = new JobsServer(
     {
-      connectionsMax: config.maxConnections,
+      connectionsMax: init.config.maxConnections,
       descriptorShortage: descriptor => descriptors?.shortageAt(descriptor),
-      jobBytesMax: config.jobsMaxBytes,
+      jobBytesMax: init.config.jobsMaxBytes,
       memoryBytes,
       process: {
         id: init.incarnation.toString(16).padStart(16, '0'),
@@ -49,8 +45,8 @@ export function openJobs (
       wallMs: () => clock.wallMs(),
       total
     },
-    { port: new JobsLeader(network, peersId(threads, thread), chance, logger), metrics, logger, sockets }
+    { port: new JobsLeader(gateway, chance, logger), metrics, logger, sockets }
   )
-  network.otherClients = server
+  gateway.attach(server)
   return server
 }

@@ -19,7 +19,7 @@ import type { BrokerConfig } from '../base/config/config.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
-import { sumTopicMetrics, TopicMetrics } from '../base/metrics/topic-metrics.ts'
+import { TopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { featureRange } from '../base/versions.ts'
 import { reachableThreads, requestSettings } from './request-settings.ts'
 import { spendReserve } from '../disk/data-directory.ts'
@@ -31,19 +31,16 @@ import { findTimestamp } from '../log/timestamp-search.ts'
 import { foreignKinds } from './foreign-kinds.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
-import { clusterStatus, orderedSlots, ownPartitions, type OwnPartitions } from '../net/gateway/cluster-status.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
-import { healthOf } from '../net/http/health.ts'
-import { metricsPage, type BrokerFacts } from '../net/http/metrics-page.ts'
-import { Network } from '../net/kafka/kafka-server.ts'
+import { Gateway } from '../net/gateway/gateway.ts'
+import { BrokerPages } from '../net/http/broker-pages.ts'
+import { KafkaServer } from '../net/kafka/kafka-server.ts'
 import { readJoinRequest } from '../discovery/answers.ts'
 import { comeBack, type CameBack } from '../discovery/rejoin.ts'
 import { discoveredOf } from '../discovery/membership.ts'
 import { PeerLinks } from '../net/peers/peer-links.ts'
 import { peerLimits } from '../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../net/peers/transport.ts'
-import { GroupLagReader } from '../net/http/group-lag.ts'
-import { readTubes } from '../net/http/tube-counts.ts'
 import { openJobs } from './open-jobs.ts'
 import { openListener } from './open-listener.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
@@ -51,10 +48,9 @@ import { PartitionFactory } from './partition-factory.ts'
 import { openMetadata, type OpenedMetadata } from './metadata-opening.ts'
 import { partitionPlacer } from './partition-placer.ts'
 import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
-import { apis } from '../protocol/apis.ts'
 import { ReactorLogs } from './reactor-logs.ts'
 import { nodePorts, type ReactorPorts } from './reactor-ports.ts'
-import type { Actor, Reply } from '../runtime/actor.ts'
+import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/cell.ts'
 import { Credits } from '../runtime/credit.ts'
 import type { Program, RunningProgram, ThreadContext } from '../runtime/program.ts'
@@ -121,8 +117,10 @@ class Reactor {
   readonly #partitions: PartitionFactory
   /** Of all threads. */
   readonly #total: (metric: Metric, index?: number) => number
-  #network: Network | undefined
-  #groupLag: GroupLagReader | undefined
+  /** These three belong to the present incarnation of the network actor. */
+  #gateway: Gateway | undefined
+  #kafka: KafkaServer | undefined
+  #pages: BrokerPages | undefined
   readonly #listeners: Array<{ close(): void }> = []
   /** Of the present life of the network actor; undefined until a client comes. */
   #jobs: JobsServer | undefined
@@ -184,7 +182,7 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
-    const featureLevel = (): number => this.#network?.metadata.cluster.featureLevel ?? 0
+    const featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
     this.#partitions = new PartitionFactory({
       context,
       clock,
@@ -216,7 +214,7 @@ class Reactor {
       this.#leaders.writeLost()
       // All threads know the same metadata.
       if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) {
-        this.#leaders.writeLeaderless(this.#ownPartitions().leaderless)
+        this.#leaders.writeLeaderless(this.#pages!.ownPartitions().leaderless)
       }
     })
     return {
@@ -236,7 +234,7 @@ class Reactor {
         })),
         wheel: async () => (this.#wheel = this.#makeWheel()),
         partition: async (spec: PartitionSpec, { fresh }: ActorContext) =>
-          await this.#partitions.make(spec, fresh, this.#network?.metadata.byId(spec.topicId)?.config)
+          await this.#partitions.make(spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
       },
       onEvent: logRuntimeEvents(this.#logger, this.#metrics),
       stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),
@@ -257,32 +255,24 @@ class Reactor {
 
   // ---- edge
 
-  #makeNetwork (context: ActorContext): Actor {
-    const { init, system, threads } = this.#context
+  #makeNetwork ({ self, life }: ActorContext): Actor {
+    const { init, system, thread, threads } = this.#context
     const config = this.#config
-    const total = this.#total
-    const http = this.#ports.http({
-      health: () => healthOf({
-        node: config.nodeId,
-        metadata: this.#network!.metadata,
-        isAlone: this.#isAlone,
-        leaderlessPartitions: this.#ownPartitions().leaderless,
-        quarantinedPartitions: total(metrics.quarantinedPartitions),
-        refusingPartitions: total(metrics.refusingPartitions),
-        stalledPartitions: total(metrics.stalledPartitions)
-      }),
-      metrics: async () => await metricsPage(init.metrics, apiName, await this.#facts()),
-      clusterStatus: () => this.#clusterStatus()
-    })
-    const credits = new Credits({
-      countMax: Math.floor(systemLimits.mailboxRequestsMax / this.#context.threads),
-      bytesMax: creditBytesMax
-    })
-    const network = new Network({
-      broker: init.broker,
+    const gateway = this.#gateway = new Gateway({
+      self,
+      life,
       controller: controllerId(threads),
       groups: groupsId(threads),
-      links: peersId(threads, this.#context.thread),
+      links: peersId(threads, thread),
+      runtime: system,
+      credits: new Credits({
+        countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
+        bytesMax: creditBytesMax
+      })
+    })
+    this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
+    this.#kafka = new KafkaServer({
+      broker: init.broker,
       limits: { requestBytesMax: config.maxRequestBytes, unsentBytesMax },
       connectionsMax: Math.ceil(config.maxConnections / threads),
       surplusMax: this.#keptOpenMax,
@@ -294,30 +284,23 @@ class Reactor {
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
     }, {
-      self: context.self,
-      life: context.life,
-      runtime: system,
-      credits,
+      gateway,
       reader: this.#fetchReader(),
-      http,
+      http: this.#ports.http(this.#pages),
       metrics: this.#metrics,
       logger: this.#logger,
       sockets: this.#ports.sockets
     })
-    this.#network = network
+    gateway.attach(this.#kafka)
     this.#jobs = undefined
-    this.#groupLag = config.metricsGroupPartitions === 0
-      ? undefined
-      : new GroupLagReader(network, config.metricsGroupPartitions)
-    return network
+    return gateway
   }
 
   #openJobs (): JobsServer {
     this.#jobs ??= openJobs({
-      context: this.#context,
-      config: this.#config,
+      init: this.#context.init,
       ports: this.#ports,
-      network: this.#network!,
+      gateway: this.#gateway!,
       metrics: this.#metrics,
       logger: this.#logger,
       total: this.#total
@@ -350,7 +333,7 @@ class Reactor {
     const { clients, ofThread } = spec
     const { clock } = this.#ports
     let tellAt = this.#context.thread === 0 && clients === 'kafka' ? clock.monotonicMs() + tellWaitMs : Infinity
-    while (this.#network?.metadata.ready !== true) {
+    while (this.#gateway?.metadata.ready !== true) {
       if (clock.monotonicMs() >= tellAt) {
         tellAt = Infinity
         this.#logger.info({}, 'waiting for the metadata of the cluster before clients are served')
@@ -361,7 +344,7 @@ class Reactor {
     }
     const accept = clients === 'jobs'
       ? (handle: unknown, remote: string) => this.#openJobs().accept(handle, remote)
-      : (handle: unknown, remote: string) => this.#network!.accept(handle, remote, ofThread)
+      : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, ofThread)
     const listener = await openListener(spec, { ports: this.#ports, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
     if (clients === 'jobs') this.#metrics.set(metrics.jobListeners, 1)
@@ -376,9 +359,11 @@ class Reactor {
     const end = clock.monotonicMs() + drainMs
     if (given > 0) await this.#linger()
     for (const listener of this.#listeners) listener.close()
-    this.#network?.quiesce()
+    this.#kafka?.quiesce()
     this.#jobs?.quiesce()
-    while ((this.#network?.openExchanges ?? 0) + (this.#jobs?.openCommands ?? 0) > 0 && clock.monotonicMs() < end) {
+    while (
+      (this.#kafka?.connections.openExchanges ?? 0) + (this.#jobs?.openCommands ?? 0) > 0 && clock.monotonicMs() < end
+    ) {
       await this.#ports.sleep(drainPollMs)
     }
     // The partitions close next: by then it is written that the workers' jobs are ready for others.
@@ -387,15 +372,13 @@ class Reactor {
 
   /** Others lead on what is led here; until they do, clients are served. @returns how many partitions were given to them */
   async #leave (): Promise<number> {
-    const network = this.#network
-    if (network === undefined) return 0
-    return await new Promise<number>(resolve => {
-      const asker = {
-        answered: (_part: number, reply: Reply) =>
-          resolve(reply.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0)
-      }
-      network.ask(asker, 0, network.controller, { kind: 'broker-leaving', timeoutMs: leaveMs }, 0, leaveMs + drainMs)
-    })
+    const gateway = this.#gateway
+    const reply = await gateway?.callAsync(
+      gateway.controller,
+      { kind: 'broker-leaving', timeoutMs: leaveMs },
+      leaveMs + drainMs
+    )
+    return reply?.kind === 'broker-left' ? (reply as BrokerLeft).partitionsGiven : 0
   }
 
   /**
@@ -404,54 +387,17 @@ class Reactor {
    */
   async #linger (): Promise<void> {
     const { clock } = this.#ports
-    const network = this.#network!
+    const kafka = this.#kafka!
     const end = clock.monotonicMs() + lingerMsMax
-    let requests = network.recordRequests
+    let requests = kafka.recordRequests
     let quietSince = clock.monotonicMs()
-    while (network.connections > 0 && clock.monotonicMs() < end) {
-      if (network.recordRequests !== requests) {
-        requests = network.recordRequests
+    while (kafka.connections.count > 0 && clock.monotonicMs() < end) {
+      if (kafka.recordRequests !== requests) {
+        requests = kafka.recordRequests
         quietSince = clock.monotonicMs()
       } else if (clock.monotonicMs() - quietSince >= quietMs) return
       await this.#ports.sleep(drainPollMs)
     }
-  }
-
-  get #isAlone (): boolean {
-    return this.#context.init.raftAddress === undefined
-  }
-
-  #ownPartitions (): OwnPartitions {
-    const { metadata } = this.#network!
-    const counts = ownPartitions(metadata.cluster, metadata.topics())
-    // Without a majority nobody tells the metadata that a leader is gone. The replicas notice it.
-    return this.#isAlone
-      ? counts
-      : { ...counts, leaderless: Math.max(counts.leaderless, this.#total(metrics.leaderlessReplicas)) }
-  }
-
-  async #facts (): Promise<BrokerFacts> {
-    const { init, threads } = this.#context
-    const { metadata } = this.#network!
-    const { version } = await import('../base/package-version.ts')
-    const topics = new Map<string, readonly number[]>()
-    for (const [topicId, values] of sumTopicMetrics(init.topicMetrics, threads)) {
-      const topic = metadata.byId(topicId)
-      if (topic !== undefined) topics.set(topic.name, values)
-    }
-    const [groups, tubes] = await Promise.all([
-      this.#groupLag?.read(),
-      readTubes(this.#network!, this.#config.metricsTubes)
-    ])
-    const isController = metadata.cluster.controller === init.broker.nodeId
-    const slots = orderedSlots(isController ? metadata.topics() : [], this.#config.metricsTopics)
-    return { version, isController, partitions: this.#ownPartitions(), topics, slots, groups, tubes }
-  }
-
-  #clusterStatus (): object {
-    const { nodeId, clusterId } = this.#context.init.broker
-    const { metadata } = this.#network!
-    return { clusterId, nodeId, ...clusterStatus(metadata.cluster, metadata.topics()) }
   }
 
   async #openPeers (listen: ListenAt | undefined, { self }: ActorContext): Promise<Actor> {
@@ -572,8 +518,4 @@ class Reactor {
       throw error
     }
   }
-}
-
-function apiName (key: number): string | undefined {
-  return Object.values(apis).find(api => api.key === key)?.name
 }

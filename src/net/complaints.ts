@@ -18,11 +18,6 @@ export class Complaints {
     this.#logger = logger
   }
 
-  /** Logs why the broker closed a connection. Reasons that differ only in their numbers count as one kind. */
-  closed (reason: string, now: number, fields: Readonly<Record<string, unknown>>, text: string): void {
-    this.say(reason.replaceAll(/-?\d+/g, ''), now, fields, `${text}: ${reason}`)
-  }
-
   /** @param kind  lines of one kind count together */
   say (kind: string, now: number, fields: Readonly<Record<string, unknown>>, text: string): void {
     let known = this.#kinds.get(kind)

@@ -15,7 +15,8 @@ import { createMetrics, MetricRow } from '../../src/base/metrics/metrics.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
 import { Listener } from '../../src/net/listener.ts'
-import { Network, type NetworkOptions } from '../../src/net/kafka/kafka-server.ts'
+import { Gateway } from '../../src/net/gateway/gateway.ts'
+import { KafkaServer, type KafkaServerOptions } from '../../src/net/kafka/kafka-server.ts'
 import type { Actor, Outbox } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
@@ -99,7 +100,7 @@ export class NetworkKit {
     onEvent: event => this.events.push(event)
   })
   /** One per life of the actor. */
-  readonly networks: Network[] = []
+  readonly #servers: KafkaServer[] = []
   #listener!: Listener
 
   /** The topic's partitions share a few actors. */
@@ -116,7 +117,9 @@ export class NetworkKit {
     /** What the controller and the groups do; subscriptions are answered already. Left out: no active controller is known. */
     controller?: React
     groups?: React
-    network?: Partial<NetworkOptions>
+    /** In place of {@link linksId}. */
+    links?: ActorId
+    network?: Partial<KafkaServerOptions>
   }): Promise<NetworkKit> {
     const kit = new NetworkKit()
     await kit.#open(options)
@@ -159,11 +162,17 @@ export class NetworkKit {
       await this.system.start(partitionId + i as ActorId, async () => ({ receive: react, idle }))
     }
     await this.system.start(networkId, async ({ self, life }) => {
-      const network = new Network({
-        broker: { nodeId: ownNode, clusterId: 'c', host: '127.0.0.1', port: 1 },
+      const gateway = new Gateway({
+        self,
+        life,
         controller: controllerId,
         groups: groupsId,
-        links: linksId,
+        links: options.links ?? linksId,
+        runtime: this.system,
+        credits: new Credits({ countMax: 8192, bytesMax: 8 << 20 })
+      })
+      const kafka = new KafkaServer({
+        broker: { nodeId: ownNode, clusterId: 'c', host: '127.0.0.1', port: 1 },
         limits: { requestBytesMax: 32 << 20, unsentBytesMax: 16 << 20 },
         connectionsMax: 1000,
         surplusMax: 2,
@@ -174,30 +183,28 @@ export class NetworkKit {
         partitionDirectory: () => '/x',
         ...options.network
       }, {
-        self,
-        life,
-        runtime: this.system,
-        credits: new Credits({ countMax: 8192, bytesMax: 8 << 20 }),
+        gateway,
         reader: { ...noReader, ...reader },
         http: { serve: connection => connection.destroy('http') },
         metrics: this.metrics,
         logger: silentLogger
       })
-      this.networks.push(network)
-      return network
+      gateway.attach(kafka)
+      this.#servers.push(kafka)
+      return gateway
     })
     this.#listener = await Listener.listen({
       host: '127.0.0.1',
       port: 0,
       reusePort: false,
       onError: () => {},
-      accept: (handle, remote) => this.network.accept(handle, remote)
+      accept: (handle, remote) => this.kafka.accept(handle, remote)
     })
   }
 
   /** Of the present life. */
-  get network (): Network {
-    return this.networks.at(-1)!
+  get kafka (): KafkaServer {
+    return this.#servers.at(-1)!
   }
 
   get address (): string {
@@ -212,7 +219,7 @@ export class NetworkKit {
 
   /** Ends the present life of the network actor; resolves when the next one serves. */
   async crash (): Promise<void> {
-    const lives = this.networks.length
+    const lives = this.#servers.length
     this.system.tell(networkId, {
       kind: 'network-timer',
       waiter: {
@@ -221,7 +228,7 @@ export class NetworkKit {
         }
       }
     } as Message)
-    await until(() => this.networks.length > lives && this.network.metadata.ready)
+    await until(() => this.#servers.length > lives && this.kafka.metadata.ready)
   }
 
   /** As the supervisor moves an actor away; its thread never has it again. */

@@ -1,13 +1,12 @@
-/** What the sessions of a thread share. */
+/** What the clients of a thread share. */
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { FramePool } from '../frame-pool.ts'
 import type { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'
-import type { Session } from './session.ts'
 import type { ProcessStats } from './stats.ts'
 import type { TubeReferences } from './tube-references.ts'
 
-export interface SessionHost {
+export interface ClientHost {
   readonly port: JobsPort
   /** Memory for the bodies of jobs. */
   readonly pool: FramePool
@@ -21,7 +20,4 @@ export interface SessionHost {
   wallMs(): number
   /** Of the whole process. */
   stats(): ProcessStats
-  /** Wants {@link Session.flush} at the end of this turn. Called once before each. */
-  dirty(session: Session): void
-  closed(session: Session): void
 }

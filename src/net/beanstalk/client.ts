@@ -14,7 +14,7 @@ import { readCommand, type Command } from './commands.ts'
 import type { JobAsker, JobQuestion } from './jobs-port.ts'
 import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
-import type { SessionHost } from './client-host.ts'
+import type { ClientHost } from './client-host.ts'
 import { yamlTubes } from './stats.ts'
 import { writeAnswer, yamlAnswer } from './write-answer.ts'
 
@@ -49,7 +49,7 @@ export interface ClientLine {
 }
 
 export class Client implements JobAsker {
-  readonly #host: SessionHost
+  readonly #host: ClientHost
   readonly #connection: ClientLine
   readonly #queue = new AnswerQueue(commandsMax)
   readonly #reservations = new Reservations()
@@ -69,7 +69,7 @@ export class Client implements JobAsker {
   #isGone = false
   #isBlameless = false
 
-  constructor (host: SessionHost, connection: ClientLine) {
+  constructor (host: ClientHost, connection: ClientLine) {
     this.#host = host
     this.#connection = connection
     host.tubes.change(defaultTube, 1, 1)

@@ -1,12 +1,13 @@
 /**
- * Brings the questions of clients of the job queue to whoever leads the jobs. It leads partition 0 of an internal topic, which is made when the
- * first client asks for something. Another broker that leads it is asked through the links of this thread; the topic is there only in clusters
- * whose brokers all understand that.
+ * Sends the requests of beanstalkd clients to the leader of the jobs. That is the leader of partition 0 of an internal
+ * topic, which the first request creates. A leader on another broker is reached through the links of this thread; the
+ * topic exists only in clusters whose brokers all understand that.
  *
- * A question that its leader refuses, because it does not lead any more, or that nobody gets, is asked again for a while: a change of leaders is
- * over within that. Whatever it did the first time, its token makes it do once. Puts and kicks have none: they are asked again only if they were not taken.
+ * A request is retried for a while if a former leader rejects it or if it is not delivered: a change of leaders is over
+ * within that time. Its token makes the retry idempotent. Puts and kicks have no token, so they are retried only if
+ * they were certainly not taken.
  *
- * A leader that loses power refuses nothing. Its requests count as undelivered soon after another one leads.
+ * A leader that loses power rejects nothing. Its requests count as undelivered soon after another broker leads.
  */
 import { isRepeatable, type JobDone, type UseTubes } from '../../actors/jobs/messages.ts'
 import type { TopicsCreated } from '../../actors/controller/messages.ts'
@@ -17,9 +18,8 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { type Chance, uint53 } from '../../base/prng.ts'
 import type { JobAsker, JobNotice, JobQuestion, JobsPort } from './jobs-port.ts'
-import type { Network } from '../kafka/kafka-server.ts'
-import type { Asker } from '../gateway/requests-in-flight.ts'
-import type { TimeWaiter } from '../kafka/request-context.ts'
+import type { Flushable, Gateway, TimeWaiter } from '../gateway/gateway.ts'
+import type { Requester } from '../gateway/requests-in-flight.ts'
 import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
 import type { TellPartition } from '../../replica/link-messages.ts'
 import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
@@ -28,7 +28,7 @@ const makeTopicMs = 5000
 /** Between two attempts to have it made. */
 const makeTopicPauseMs = 1000
 /** A leader that is to answer does so at once, or as soon as its disk has written; one that does not within this is gone. */
-const answerMsMax = 30_000
+const responseMsMax = 30_000
 const pauseMs = 50
 const heldMs = 1000
 /** From the first refusal on. */
@@ -38,8 +38,7 @@ const watchMs = 250
 
 export class JobsLeader implements JobsPort, TimeWaiter {
   readonly self: ActorId
-  readonly #network: Network
-  readonly #links: ActorId
+  readonly #gateway: Gateway
   readonly #logger: Logger
   #token: number
   /** Of the leader that knows {@link #tubes}. */
@@ -60,10 +59,8 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #movedTerm = 0
   #attempts = 0
 
-  /** @param links  to other brokers, of the network actor's thread; a broker that is alone has none, and needs none */
-  constructor (network: Network, links: ActorId, chance: Chance, logger: Logger) {
-    this.#network = network
-    this.#links = links
+  constructor (gateway: Gateway, chance: Chance, logger: Logger) {
+    this.#gateway = gateway
     this.#logger = logger
     // Among so many numbers no two runs of brokers meet.
     this.self = chance.uint32() as ActorId
@@ -71,7 +68,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   get now (): number {
-    return this.#network.now
+    return this.#gateway.now
   }
 
   nextToken (): number {
@@ -79,15 +76,19 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     return this.#token
   }
 
-  turnEnd (): void {
-    this.#network.turnEnd()
+  flushAtTurnEnd (session: Flushable): void {
+    this.#gateway.flushAtTurnEnd(session)
   }
 
-  ask (asker: JobAsker, part: number, question: JobQuestion, waitMs: number): void {
-    const attempt = new JobAttempt(this.#network, this, asker, part, question, waitMs)
+  turnEnd (): void {
+    this.#gateway.turnEnd()
+  }
+
+  ask (asker: JobAsker, part: number, request: JobQuestion, waitMs: number): void {
+    const attempt = new JobAttempt(this, asker, part, request, waitMs)
     attempt.number = ++this.#attempts
     if (this.#waiting.length > 0) this.#waiting.push(attempt)
-    else attempt.ask()
+    else attempt.send()
   }
 
   tell (notice: JobNotice): void {
@@ -96,13 +97,13 @@ export class JobsLeader implements JobsPort, TimeWaiter {
     if (leader !== undefined) this.#tellTo(leader, notice)
   }
 
-  /** Asks whoever leads now. @returns false: nobody does */
-  askLeader (attempt: JobAttempt, question: JobQuestion, answerMs: number): boolean {
+  /** Sends the request to the current leader. @returns false: there is none */
+  sendToLeader (attempt: JobAttempt, request: JobQuestion, responseMs: number): boolean {
     const leader = this.#findLeader()
     if (leader === undefined) return false
-    const addressed = addressTo(leader, this.#links, question, answerMs)
+    const addressed = addressTo(leader, this.#gateway.links, request, responseMs)
     attempt.term = this.#term
-    const correlation = this.#network.ask(attempt, 0, addressed.target, addressed.question, 0, answerMs)
+    const correlation = this.#gateway.request(attempt, 0, addressed.target, addressed.request, 0, responseMs)
     // The response may have come already.
     if (typeof leader === 'number' || attempt.term === 0) return true
     attempt.correlation = correlation
@@ -120,7 +121,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   #keepWatching (): void {
     if (this.#isWatching || this.#remote.size === 0) return
     this.#isWatching = true
-    this.#network.onTimer(watchMs, this.#watcher)
+    this.#gateway.onTimer(watchMs, this.#watcher)
   }
 
   #watch (): void {
@@ -132,8 +133,8 @@ export class JobsLeader implements JobsPort, TimeWaiter {
       this.#movedTerm = term
       const stale = this.#remote.values().filter(attempt => attempt.term < term).sort((a, b) => a.number - b.number)
       for (const attempt of stale) {
-        this.#network.forget(attempt.correlation)
-        attempt.answered(0, undeliverable(attempt.correlation, 'expired'))
+        this.#gateway.forget(attempt.correlation)
+        attempt.handleResponse(0, undeliverable(attempt.correlation, 'expired'))
       }
     }
     this.#keepWatching()
@@ -141,7 +142,7 @@ export class JobsLeader implements JobsPort, TimeWaiter {
 
   /** Returns whom to ask, who then knows the tubes of this edge. Undefined: nobody leads now, or the topic is not there. */
   #findLeader (): Leader | undefined {
-    const { metadata } = this.#network
+    const { metadata } = this.#gateway
     const topic = metadata.byName(jobsTopic.name)
     const leader = leaderOf(metadata, topic, 0)
     if (leader === undefined) return undefined
@@ -154,44 +155,35 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   #tellTo (leader: Leader, notice: JobNotice): void {
-    if (typeof leader === 'number') this.#network.tell(leader, notice)
-    else this.#network.tell<TellPartition>(this.#links, { kind: 'tell-partition', ...leader, message: notice })
+    if (typeof leader === 'number') this.#gateway.tell(leader, notice)
+    else this.#gateway.tell<TellPartition>(this.#gateway.links, { kind: 'tell-partition', ...leader, message: notice })
   }
 
-  askAgain (attempt: JobAttempt): void {
+  retry (attempt: JobAttempt): void {
     this.#waiting.push(attempt)
-    if (this.#waiting.length === 1) this.#network.onTimer(pauseMs, this)
+    if (this.#waiting.length === 1) this.#gateway.onTimer(pauseMs, this)
   }
 
   timeUp (): void {
     const waiting = this.#waiting
     this.#waiting = []
-    for (const attempt of waiting) attempt.ask()
+    for (const attempt of waiting) attempt.send()
   }
 
   /** Has the topic made, if it is not there. */
   makeTopic (): void {
-    const { metadata, controller, now } = this.#network
+    const { metadata, controller, now } = this.#gateway
     if (now < this.#makeTopicAtMs || metadata.byName(jobsTopic.name) !== undefined) return
     this.#makeTopicAtMs = now + 2 * makeTopicMs
-    const asker: Asker = {
-      answered: (_part, reply) => {
-        this.#makeTopicAtMs = this.#network.now + makeTopicPauseMs
-        const problem = reply.kind === 'topics-created' ? (reply as TopicsCreated).results[0]!.errorMessage : null
-        if (problem !== null && problem !== this.#problem) {
-          this.#logger.warn({ reason: problem }, 'the topic of the job queue cannot be made')
-        }
-        this.#problem = problem
+    const request = { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs } as const
+    this.#gateway.call(controller, request, 2 * makeTopicMs, reply => {
+      this.#makeTopicAtMs = this.now + makeTopicPauseMs
+      const problem = reply.kind === 'topics-created' ? (reply as TopicsCreated).results[0]!.errorMessage : null
+      if (problem !== null && problem !== this.#problem) {
+        this.#logger.warn({ reason: problem }, 'the topic of the job queue cannot be made')
       }
-    }
-    this.#network.ask(
-      asker,
-      0,
-      controller,
-      { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs },
-      0,
-      2 * makeTopicMs
-    )
+      this.#problem = problem
+    })
   }
 }
 
@@ -202,70 +194,61 @@ const refused: ReadonlySet<number> = new Set([
   ErrorCode.THROTTLING_QUOTA_EXCEEDED
 ])
 
-/** One question until it has its answer. */
-class JobAttempt implements Asker {
+/** One request until it has its response. */
+class JobAttempt implements Requester {
   /** Gives the order in which attempts are repeated. */
   number = 0
   /** The term of the leader that has the request; 0: it is not in flight. */
   term = 0
   /** 0 unless it is in flight to another broker. */
   correlation = 0
-  readonly #network: Network
   readonly #jobs: JobsLeader
   readonly #asker: JobAsker
   readonly #part: number
-  readonly #question: JobQuestion
+  readonly #request: JobQuestion
   /** Until then the leader may wait. */
   readonly #waitEndMs: number
   /** When it is given up; 0: nobody has refused it. */
   #endMs = 0
   /** When it was given to a leader last. */
-  #askedMs = 0
+  #sentMs = 0
 
-  constructor (
-    network: Network,
-    jobs: JobsLeader,
-    asker: JobAsker,
-    part: number,
-    question: JobQuestion,
-    waitMs: number
-  ) {
-    this.#network = network
+  constructor (jobs: JobsLeader, asker: JobAsker, part: number, request: JobQuestion, waitMs: number) {
     this.#jobs = jobs
     this.#asker = asker
     this.#part = part
-    this.#question = question
-    this.#waitEndMs = network.now + waitMs
+    this.#request = request
+    this.#waitEndMs = jobs.now + waitMs
   }
 
-  ask (): void {
-    if (this.#question.kind === 'claim-jobs') {
-      const claim = this.#question as { waitMs: number }
-      claim.waitMs = Math.max(0, Math.ceil(this.#waitEndMs - this.#network.now))
+  send (): void {
+    if (this.#request.kind === 'claim-jobs') {
+      const claim = this.#request as { waitMs: number }
+      claim.waitMs = Math.max(0, Math.ceil(this.#waitEndMs - this.#jobs.now))
     }
-    this.#askedMs = this.#network.now
-    if (this.#jobs.askLeader(this, this.#question, Math.max(0, this.#waitEndMs - this.#network.now) + answerMsMax)) {
+    this.#sentMs = this.#jobs.now
+    if (this.#jobs.sendToLeader(this, this.#request, Math.max(0, this.#waitEndMs - this.#jobs.now) + responseMsMax)) {
       return
     }
     this.#jobs.makeTopic()
-    this.#askAgain()
+    this.#retry()
   }
 
-  answered (_part: number, reply: Reply): void {
+  handleResponse (_part: number, reply: Reply): void {
     this.#jobs.settled(this)
     if (reply.kind === 'undeliverable') {
-      if (!isRepeatable(this.#question) && (reply as Undeliverable).reason !== 'mailbox-full') {
+      if (!isRepeatable(this.#request) && (reply as Undeliverable).reason !== 'mailbox-full') {
         this.#asker.answered(this.#part, undefined)
-      } else this.#askAgain()
-    } else if (refused.has((reply as JobDone).errorCode)) this.#askAgain()
+      } else this.#retry()
+    } else if (refused.has((reply as JobDone).errorCode)) this.#retry()
     else this.#asker.answered(this.#part, reply)
   }
 
-  #askAgain (): void {
-    const { now } = this.#network
+  #retry (): void {
+    const { now } = this.#jobs
     // A leader that had it for a while was there: this is another change of leaders.
-    if (this.#endMs === 0 || now - this.#askedMs > heldMs) this.#endMs = now + againMsMax
-    if (now < this.#endMs) this.#jobs.askAgain(this)
+    if (this.#endMs === 0 || now - this.#sentMs > heldMs) this.#endMs = now + againMsMax
+    if (now < this.#endMs) this.#jobs.retry(this)
     else this.#asker.answered(this.#part, undefined)
   }
 }

@@ -2,6 +2,7 @@
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { JobMessage, JobRequest } from '../../actors/jobs/messages.ts'
 import type { Question, Reply } from '../../runtime/actor.ts'
+import type { Flushable } from '../gateway/gateway.ts'
 
 export type JobQuestion = Question<JobRequest>
 /** What is told and not answered. */
@@ -31,6 +32,8 @@ export interface JobsPort {
   tell(notice: JobNotice): void
   /** Returns a token that nobody has used. */
   nextToken(): number
-  /** Wants {@link JobsServer.flush} at the end of this turn. */
+  /** As {@link Gateway.flushAtTurnEnd}. */
+  flushAtTurnEnd(session: Flushable): void
+  /** Requests {@link JobsServer.turnEnded} at the end of this turn. */
   turnEnd(): void
 }

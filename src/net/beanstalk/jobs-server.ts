@@ -7,15 +7,16 @@
  */
 import type { Logger } from '../../base/logging/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
+import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import type { ClientSockets } from '../client-socket.ts'
 import { Complaints } from '../complaints.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
+import type { ProtocolServer } from '../gateway/gateway.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import { Backlog } from './input.ts'
 import type { JobsPort } from './jobs-port.ts'
-import type { SessionHost } from './client-host.ts'
-import { Session } from './session.ts'
+import { Session, type SessionHost } from './session.ts'
 import type { ProcessStats } from './stats.ts'
 import { TubeReferences } from './tube-references.ts'
 
@@ -29,10 +30,7 @@ const backlogShare = 4
 /** The last two that are counted are younger than beanstalkd's statistics. */
 const shownCommands = jobCommands.length - 2
 
-export interface JobsServerOptions {
-  readonly connectionsMax: number
-  /** Returns why a connection with this file descriptor must be refused, or undefined if it is accepted. */
-  readonly descriptorShortage?: (descriptor: number) => string | undefined
+export interface JobsServerOptions extends ConnectionCapacity {
   /** Largest body of a job. */
   readonly jobBytesMax: number
   /** For bodies that come or are on their way. */
@@ -45,7 +43,7 @@ export interface JobsServerOptions {
   total(metric: Metric, index?: number): number
 }
 
-export class JobsServer implements SessionHost {
+export class JobsServer implements ProtocolServer, SessionHost {
   readonly port: JobsPort
   readonly pool: FramePool
   readonly backlog: Backlog
@@ -60,8 +58,6 @@ export class JobsServer implements SessionHost {
   /** Each flush hands over one piece: there is nothing to join. */
   readonly #joiner = new WriteJoiner(0)
   readonly #sessions = new Set<Session>()
-  #dirty: Session[] = []
-  #spare: Session[] = []
   #next = 1
 
   constructor (
@@ -81,7 +77,7 @@ export class JobsServer implements SessionHost {
 
   /** Takes a socket that was accepted. */
   accept (handle: unknown, remote: string): void {
-    const refusal = this.#refusal(handle)
+    const refusal = this.isDraining ? stopReason : rejectionOf(handle, this.#sessions.size, this.#options)
     const session = new Session(this, owner => new Connection({
       id: this.#next++,
       handle,
@@ -100,35 +96,13 @@ export class JobsServer implements SessionHost {
     if (refusal !== undefined) session.connection.destroy(refusal)
   }
 
-  /** Returns why a new connection must be closed, or undefined if it is served. */
-  #refusal (handle: unknown): string | undefined {
-    const { connectionsMax, descriptorShortage } = this.#options
-    if (this.isDraining) return stopReason
-    if (this.#sessions.size >= connectionsMax) return `max_connections is reached: ${connectionsMax} on this thread`
-    const { fd } = handle as { readonly fd?: number }
-    return fd === undefined ? undefined : descriptorShortage?.(fd)
-  }
-
   closed (session: Session): void {
-    const { closeReason, remote, id } = session.connection
     this.#sessions.delete(session)
     this.metrics.set(metrics.jobConnections, this.#sessions.size)
-    if (closeReason === undefined || quietReasons.has(closeReason)) return
-    this.#complaints.closed(closeReason, this.port.now, { remote, connection: id }, 'connection of a job client closed')
+    logClosed(this.#complaints, session.connection, this.port.now, 'connection of a job client closed')
   }
 
-  dirty (session: Session): void {
-    this.#dirty.push(session)
-    this.port.turnEnd()
-  }
-
-  /** At the end of a turn: sends all answers that it brought. */
-  flush (): void {
-    const dirty = this.#dirty
-    this.#dirty = this.#spare
-    for (let i = 0; i < dirty.length; i++) dirty[i]!.flush()
-    dirty.length = 0
-    this.#spare = dirty
+  turnEnded (): void {
     this.tubes.maybeTell()
   }
 
@@ -180,7 +154,3 @@ export class JobsServer implements SessionHost {
     return this.#options.wallMs()
   }
 }
-
-const stopReason = 'the broker stops'
-/** Ends of connections that are nobody's fault and no news. */
-const quietReasons = new Set(['', 'ECONNRESET', 'EPIPE', stopReason])

@@ -3,10 +3,14 @@ import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../conn
 import { Client, type ClientLine } from './client.ts'
 import { Input, type InputOwner } from './input.ts'
 import { Line } from './line.ts'
-import type { SessionHost } from './client-host.ts'
+import type { ClientHost } from './client-host.ts'
 
 /** Answers that wait for the end of the turn; above it no further command begins. */
 const textBytesMax = 1024 * 1024
+
+export interface SessionHost extends ClientHost {
+  closed(session: Session): void
+}
 
 export class Session implements ConnectionOwner, FirstReceiver, InputOwner, ClientLine, Lender {
   readonly connection: Connection
@@ -130,7 +134,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   dirty (): void {
     if (this.#isDirty) return
     this.#isDirty = true
-    this.#host.dirty(this)
+    this.#host.port.flushAtTurnEnd(this)
   }
 
   /** Sends the answers of this turn. */

@@ -4,7 +4,7 @@ import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { answers, words, type AnswerText } from './answer-text.ts'
 import type { Command } from './commands.ts'
-import type { SessionHost } from './client-host.ts'
+import type { ClientHost } from './client-host.ts'
 import { jobStats, serverStats, tubeStats, yamlTubes } from './stats.ts'
 
 /** What a command says that has done what it was to do. */
@@ -18,7 +18,7 @@ const done = {
 } as const
 
 /** @param reply  without an error */
-export function writeAnswer (text: AnswerText, name: Command['name'], reply: Reply, host: SessionHost): void {
+export function writeAnswer (text: AnswerText, name: Command['name'], reply: Reply, host: ClientHost): void {
   switch (reply.kind) {
     case 'jobs-put':
       host.metrics.add(metrics.jobsPut)

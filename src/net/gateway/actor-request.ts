@@ -1,12 +1,12 @@
-/** What a network actor asks other actors: their requests, before it adds whom to answer. */
+/** The requests that the gateway sends to actors, before it adds `replyTo` and `correlation`. */
 import type { ControllerRequest } from '../../actors/controller/messages.ts'
 import type { GroupRequest } from '../../actors/groups/messages.ts'
 import type { JobRequest } from '../../actors/jobs/messages.ts'
 import type { PartitionRequest } from '../../actors/partition/messages.ts'
 import type { TransactionRequest, WriteMarkers } from '../../actors/transactions/messages.ts'
 import type { AskPartition } from '../../replica/link-messages.ts'
-import type { Question as QuestionOf } from '../../runtime/actor.ts'
+import type { Question } from '../../runtime/actor.ts'
 
-export type Question = QuestionOf<
+export type ActorRequest = Question<
   PartitionRequest | ControllerRequest | GroupRequest | JobRequest | TransactionRequest | WriteMarkers | AskPartition
 >

@@ -1,9 +1,8 @@
 /** Who leads a partition, as far as this broker has heard. Who is asked decides for itself whether it does. */
 import { noActor, noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../base/domain/ids.ts'
-import type { AskPartition } from '../../replica/link-messages.ts'
 import type { MetadataCache } from './metadata-cache.ts'
-import type { Question } from './actor-request.ts'
+import type { ActorRequest } from './actor-request.ts'
 
 /** An actor of this broker, or a replica on another one. */
 export type Leader = ActorId | { readonly to: MemberId, readonly group: RaftGroupKey }
@@ -21,19 +20,14 @@ export function leaderOf (
   return broker === undefined ? undefined : { to: broker.member, group: groupOf(topic.id, index) }
 }
 
-/** What is asked of whom, so that `question` reaches the leader. @param links  to other brokers, of this thread */
+/** Addresses a request so that it reaches the leader. @param links  this thread's links to other brokers */
 export function addressTo (
   leader: Leader,
   links: ActorId,
-  question: Question,
+  request: ActorRequest,
   waitMs: number
-): { readonly target: ActorId, readonly question: Question } {
-  if (typeof leader === 'number') return { target: leader, question }
-  return {
-    target: links,
-    question: { kind: 'ask-partition', ...leader, question, waitMs } satisfies Omit<
-      AskPartition,
-      'replyTo' | 'correlation'
-    >
-  }
+): { readonly target: ActorId, readonly request: ActorRequest } {
+  return typeof leader === 'number'
+    ? { target: leader, request }
+    : { target: links, request: { kind: 'ask-partition', ...leader, question: request, waitMs } }
 }

@@ -1,8 +1,10 @@
 /**
- * Requests that this thread's network actor sent to other actors and that have no answer yet.
- * Flat arrays indexed by slot, so that a request costs no object of its own. Therefore the network actor chooses its correlations
- * itself, unlike actors that ask through their outbox. A correlation carries the slot, how often it was used and in which life of the
- * network actor, so that an answer that comes late, twice or to an actor before this one, finds nothing:
+ * The requests that the gateway has sent to actors and that have no response yet.
+ *
+ * They are kept in flat arrays indexed by slot, so that a request costs no object of its own. The gateway therefore
+ * chooses its correlations itself, unlike actors that send requests through their outbox. A correlation carries the
+ * slot, its use count and the gateway's incarnation, so that a response finds nothing if it comes late, twice or for
+ * an earlier incarnation:
  *
  * ```
  *  bit 30          19 18    16 15         0
@@ -13,10 +15,10 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
 
-/** Whoever asked: gets the answer, or 'undeliverable' when there will be none. */
-export interface Asker {
-  /** @param part  the number that the asker gave this request */
-  answered(part: number, reply: Reply): void
+/** Gets the response to a request, or 'undeliverable' when there will be none. */
+export interface Requester {
+  /** @param part  the number that the requester gave this request */
+  handleResponse(part: number, reply: Reply): void
 }
 
 const slotBits = 16
@@ -28,8 +30,8 @@ const useMask = (1 << 31 - useShift) - 1
 /** Free slots rest until there are more than so many: a correlation comes again after a quarter of a million requests at the earliest. */
 const restingSlots = 64
 
-export class OpenRequests {
-  readonly #askers: Array<Asker | undefined> = []
+export class RequestsInFlight {
+  readonly #requesters: Array<Requester | undefined> = []
   readonly #parts = new Int32Array(slotsMax)
   readonly #targets = new Uint32Array(slotsMax)
   readonly #bytes = new Uint32Array(slotsMax)
@@ -40,31 +42,27 @@ export class OpenRequests {
   readonly #settled: (target: ActorId, bytes: number) => void
 
   /**
-   * @param life     of the actor that asks: the next few lives differ from it
-   * @param settled  called when a request is no longer open: its credit goes back
+   * @param life     the gateway's incarnation; the next few differ from it
+   * @param settled  called when a request is no longer in flight: its credit goes back
    */
   constructor (life: number, settled: (target: ActorId, bytes: number) => void) {
     this.#life = life & lifeMask
     this.#settled = settled
   }
 
-  get count (): number {
-    return this.#askers.length - this.#free.count
-  }
-
-  /** Requests that can be opened now. Checked before a client's request is admitted. */
-  get room (): number {
-    return slotsMax - this.count
+  /** How many more requests can be added now. */
+  get capacity (): number {
+    return slotsMax - this.#requesters.length + this.#free.count
   }
 
   /**
-   * Opens a request and returns its correlation, never 0.
+   * Adds a request and returns its correlation, never 0.
    * @param bytes  what it took of the target's credit
    */
-  open (asker: Asker, part: number, target: ActorId, bytes: number): number {
-    const rested = this.#free.count > restingSlots || this.#askers.length === slotsMax
-    const slot = rested ? this.#free.shift()! : this.#askers.push(undefined) - 1
-    this.#askers[slot] = asker
+  add (requester: Requester, part: number, target: ActorId, bytes: number): number {
+    const rested = this.#free.count > restingSlots || this.#requesters.length === slotsMax
+    const slot = rested ? this.#free.shift()! : this.#requesters.push(undefined) - 1
+    this.#requesters[slot] = requester
     this.#parts[slot] = part
     this.#targets[slot] = target
     this.#bytes[slot] = bytes
@@ -74,25 +72,25 @@ export class OpenRequests {
     return this.#uses[slot]! << slotBits | slot
   }
 
-  /** Hands an answer to whoever asked. One that nobody waits for any more is dropped. */
-  answer (reply: Reply): void {
+  /** Hands a response to its requester, or drops it if the request is no longer in flight. */
+  respond (reply: Reply): void {
     const slot = reply.correlation & (slotsMax - 1)
     if (this.#uses[slot] !== reply.correlation >>> slotBits) return
-    const asker = this.#askers[slot]
-    if (asker === undefined) return
+    const requester = this.#requesters[slot]
+    if (requester === undefined) return
     const part = this.#parts[slot]!
     this.#close(slot)
-    asker.answered(part, reply)
+    requester.handleResponse(part, reply)
   }
 
-  /** Closes a request whose answer is not wanted any more. */
+  /** Closes a request whose response is not wanted any more. */
   forget (correlation: number): void {
     const slot = correlation & (slotsMax - 1)
-    if (this.#uses[slot] === correlation >>> slotBits && this.#askers[slot] !== undefined) this.#close(slot)
+    if (this.#uses[slot] === correlation >>> slotBits && this.#requesters[slot] !== undefined) this.#close(slot)
   }
 
   #close (slot: number): void {
-    this.#askers[slot] = undefined
+    this.#requesters[slot] = undefined
     this.#free.push(slot)
     this.#settled(this.#targets[slot]! as ActorId, this.#bytes[slot]!)
   }

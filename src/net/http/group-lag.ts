@@ -7,11 +7,9 @@
  */
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import type { CommittedGroup, CommittedListed } from '../../actors/groups/messages.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
 import { isInternal } from '../../base/domain/internal-topics.ts'
 import type { GroupLags, TopicLag } from './group-lines.ts'
-import type { Network } from '../kafka/kafka-server.ts'
-import type { Reply } from '../../runtime/actor.ts'
+import type { Gateway } from '../gateway/gateway.ts'
 import { partitionRanges, type PartitionRange, type WantedPartition } from './partition-ranges.ts'
 
 /** Longest wait for one coordinator. */
@@ -25,24 +23,25 @@ interface CommittedTopic {
 }
 
 export class GroupLagReader {
-  readonly #network: Network
+  readonly #gateway: Gateway
   readonly #partitionsMax: number
   #reading: Promise<GroupLags> | undefined
 
   /** @param partitionsMax  of all groups together; groups beyond it are left out */
-  constructor (network: Network, partitionsMax: number) {
-    this.#network = network
+  constructor (gateway: Gateway, partitionsMax: number) {
+    this.#gateway = gateway
     this.#partitionsMax = partitionsMax
   }
 
-  /** Returns undefined if it takes too long. Whoever asks while it reads gets the same answer. */
+  /** Returns undefined if it takes too long, or if no partition is to be shown. Concurrent calls share one reading. */
   async read (): Promise<GroupLags | undefined> {
+    if (this.#partitionsMax === 0) return undefined
     this.#reading ??= this.#read().finally(() => {
       this.#reading = undefined
     })
     const late = Promise.withResolvers<undefined>()
-    const timer = this.#network.onTimer(readMsMax, { timeUp: () => late.resolve(undefined) })
-    return await Promise.race([this.#reading, late.promise]).finally(() => this.#network.cancelTimer(timer))
+    const timer = this.#gateway.onTimer(readMsMax, { timeUp: () => late.resolve(undefined) })
+    return await Promise.race([this.#reading, late.promise]).finally(() => this.#gateway.cancelTimer(timer))
   }
 
   async #read (): Promise<GroupLags> {
@@ -56,7 +55,7 @@ export class GroupLagReader {
         for (const [index] of offsets) wanted.set(topic.partitions[index]!, { topic, index })
       }
     }
-    const ranges = await partitionRanges(this.#network, [...wanted.values()])
+    const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
     return {
       groups: read.map(({ groupId, topics }) => ({
         groupId,
@@ -71,8 +70,12 @@ export class GroupLagReader {
     const groups: CommittedGroup[] = []
     let partitionsMax = this.#partitionsMax
     let omitted = 0
-    for (const coordinator of this.#network.coordinators.here()) {
-      const reply = await this.#ask(coordinator, partitionsMax)
+    for (const coordinator of this.#gateway.coordinators.here()) {
+      const reply = await this.#gateway.callAsync(
+        coordinator,
+        { kind: 'list-committed', partitionsMax },
+        coordinatorMsMax
+      )
       if (reply.kind !== 'committed-listed') continue // it coordinates no more
       const listed = reply as CommittedListed
       groups.push(...listed.groups)
@@ -82,24 +85,11 @@ export class GroupLagReader {
     return { groups, omitted }
   }
 
-  async #ask (coordinator: ActorId, partitionsMax: number): Promise<Reply> {
-    return await new Promise(resolve => {
-      this.#network.ask(
-        { answered: (_part, reply) => resolve(reply) },
-        0,
-        coordinator,
-        { kind: 'list-committed', partitionsMax },
-        0,
-        coordinatorMsMax
-      )
-    })
-  }
-
   /** Without deleted and internal topics, and without those that its members have left. A negative offset means none: kafkajs resets groups with it. */
   #topicsOf ({ subscribed, topics }: CommittedGroup): CommittedTopic[] {
     const names = subscribed === null ? undefined : new Set(subscribed)
     return topics.flatMap(({ id, offsets }) => {
-      const topic = this.#network.metadata.byId(id)
+      const topic = this.#gateway.metadata.byId(id)
       if (topic === undefined || isInternal(topic) || names?.has(topic.name) === false) return []
       const known = offsets.filter(([index, committed]) => committed >= 0 && topic.partitions[index] !== undefined)
       return known.length === 0 ? [] : { topic, offsets: known }

@@ -5,7 +5,7 @@ import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { Connection } from '../../client/cluster/connection.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
-import type { Network } from '../kafka/kafka-server.ts'
+import type { Gateway } from '../gateway/gateway.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 
 export interface PartitionRange {
@@ -21,7 +21,7 @@ const imageOf = ({ topic, index }: WantedPartition): PartitionImage => topic.par
 
 /** Offsets by partition; those whose leader did not say one are missing. */
 type Offsets = Map<PartitionImage, number>
-type Ask = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets>
+type ReadOffsets = (partitions: readonly WantedPartition[], timestamp: number) => Promise<Offsets>
 
 /** Asked at once, here and of each other broker: their threads have others to serve in between. */
 const chunk = 250
@@ -30,15 +30,18 @@ const silenceMsMax = 1000
 
 /** Returns the ranges of all partitions whose leader answers. */
 export async function partitionRanges (
-  network: Network,
+  gateway: Gateway,
   wanted: readonly WantedPartition[]
 ): Promise<Map<PartitionImage, PartitionRange>> {
-  const { metadata } = network
+  const { metadata } = gateway
   const ranges = new Map<PartitionImage, PartitionRange>()
-  const read = async (partitions: readonly WantedPartition[], ask: Ask): Promise<void> => {
+  const read = async (partitions: readonly WantedPartition[], readOffsets: ReadOffsets): Promise<void> => {
     for (let at = 0; at < partitions.length; at += chunk) {
       const some = partitions.slice(at, at + chunk)
-      const [starts, ends] = await Promise.all([ask(some, offsetQuery.earliest), ask(some, offsetQuery.latest)])
+      const [starts, ends] = await Promise.all([
+        readOffsets(some, offsetQuery.earliest),
+        readOffsets(some, offsetQuery.latest)
+      ])
       for (const [image, start] of starts) {
         const end = ends.get(image)
         if (end !== undefined) ranges.set(image, { start, end })
@@ -49,39 +52,37 @@ export async function partitionRanges (
   await Promise.all([...Map.groupBy(wanted, partition => imageOf(partition).leader)].map(async ([leader, led]) => {
     const broker = metadata.broker(leader)
     if (leader === metadata.cluster.self) {
-      await read(led, async (partitions, timestamp) => await askActors(network, partitions, timestamp))
-    } else if (broker?.fenced === false) await askBroker(broker, async ask => await read(led, ask))
+      await read(led, async (partitions, timestamp) => await readLocal(gateway, partitions, timestamp))
+    } else if (broker?.fenced === false) await readRemote(broker, async readOffsets => await read(led, readOffsets))
   }))
   return ranges
 }
 
-async function askActors (
-  network: Network,
+async function readLocal (
+  gateway: Gateway,
   partitions: readonly WantedPartition[],
   timestamp: number
 ): Promise<Offsets> {
   const offsets: Offsets = new Map()
   const present = partitions.map(imageOf).filter(({ actor }) => actor !== noActor)
-  let open = present.length
-  if (open === 0) return offsets
-  await new Promise<void>(resolve => {
-    const asker = {
-      answered: (part: number, reply: object): void => {
-        // Undeliverable, if it has moved.
-        const { errorCode, offset } = reply as Partial<ListedOffset>
-        if (errorCode === ErrorCode.NONE) offsets.set(present[part]!, offset!)
-        if (--open === 0) resolve()
-      }
-    }
-    for (const [part, { actor }] of present.entries()) {
-      network.ask(asker, part, actor, { kind: 'list-offset', timestamp, leaderEpoch: -1 }, 0, silenceMsMax)
-    }
-  })
+  await Promise.all(present.map(async image => {
+    const reply = await gateway.callAsync(
+      image.actor,
+      { kind: 'list-offset', timestamp, leaderEpoch: -1 },
+      silenceMsMax
+    )
+    // The reply is 'undeliverable' if the partition has moved.
+    const { errorCode, offset } = reply as Partial<ListedOffset>
+    if (errorCode === ErrorCode.NONE) offsets.set(image, offset!)
+  }))
   return offsets
 }
 
 /** Runs `read` with a connection to the broker, as far as that answers. */
-async function askBroker ({ nodeId, host, port }: BrokerImage, read: (ask: Ask) => Promise<void>): Promise<void> {
+async function readRemote (
+  { nodeId, host, port }: BrokerImage,
+  read: (readOffsets: ReadOffsets) => Promise<void>
+): Promise<void> {
   const connection = new Connection({ host, port }, { silenceMs: silenceMsMax, node: nodeId })
   try {
     await read(async (partitions, timestamp) => {

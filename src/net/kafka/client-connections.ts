@@ -2,10 +2,12 @@
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
+import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import type { ClientSockets } from '../client-socket.ts'
 import { Complaints } from '../complaints.ts'
 import { Connection, type ConnectionLimits } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
+import type { Gateway } from '../gateway/gateway.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import { Session, type SessionHost } from './session.ts'
 import { SurplusConnections } from './surplus-connections.ts'
@@ -15,23 +17,19 @@ import type { ThreadAddresses } from './thread-addresses.ts'
 const sharedReadBytes = 256 * 1024
 /** Answers of one turn that together are no larger leave as one piece. */
 const joinedBytesMax = 16 * 1024
-/** Between two calls of {@link ClientConnections.sweep}. */
-export const sweepMs = 5000
 /** A frame that has begun must go on: a client that sends nothing for this long in the middle of one is dropped. */
 const midFrameMsMax = 60_000
 
-export interface ConnectionOptions {
+export interface ConnectionOptions extends ConnectionCapacity {
   readonly limits: ConnectionLimits
-  readonly connectionsMax: number
-  /** Connections above that limit that are kept open for HTTP. */
+  /** Connections above `connectionsMax` that are kept open for HTTP. */
   readonly surplusMax: number
-  /** Returns why a connection with this file descriptor must be refused, or undefined if it is accepted. */
-  readonly descriptorShortage?: (descriptor: number) => string | undefined
   readonly idleMs: number
   readonly requestMemoryBytes: number
 }
 
 export interface ConnectionParts {
+  readonly gateway: Gateway
   readonly metrics: MetricRow
   readonly logger: Logger
   /** In place of the system's. */
@@ -79,7 +77,7 @@ export class ClientConnections {
 
   /** @param thread  see {@link Session.thread} */
   accept (handle: unknown, remote: string, now: number, thread: ThreadAddresses | undefined): void {
-    const refusal = this.#refusal(handle)
+    const refusal = rejectionOf(handle, this.#sessions.size - this.#surplus.count, this.#options)
     const session = this.#open(refusal === undefined ? this.#host : this.#surplus, handle, remote)
     session.connection.lastActiveMs = session.openedAt = now
     session.thread = thread
@@ -92,7 +90,7 @@ export class ClientConnections {
   }
 
   #open (host: SessionHost, handle: unknown, remote: string): Session {
-    const session = new Session(host, this.#writer, owner => new Connection({
+    const session = new Session(host, this.#parts.gateway, this.#writer, owner => new Connection({
       id: this.#next++,
       handle,
       remote,
@@ -109,25 +107,12 @@ export class ClientConnections {
     return session
   }
 
-  /** Returns why a new connection must be refused, or undefined if it is accepted. */
-  #refusal (handle: unknown): string | undefined {
-    const { connectionsMax, descriptorShortage } = this.#options
-    if (this.#sessions.size - this.#surplus.count >= connectionsMax) {
-      return `max_connections is reached: ${connectionsMax} on this thread`
-    }
-    const { fd } = handle as { readonly fd?: number }
-    return fd === undefined ? undefined : descriptorShortage?.(fd)
-  }
-
   closed (session: Session, now: number): void {
     const { connection } = session
     this.#sessions.delete(session)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)
     this.#countTraffic(connection)
-    if (connection.closeReason !== undefined && !quietReasons.has(connection.closeReason)) {
-      const fields = { remote: connection.remote, connection: connection.id }
-      this.#complaints.closed(connection.closeReason, now, fields, 'connection closed')
-    }
+    logClosed(this.#complaints, connection, now, 'connection closed')
   }
 
   /** Reads nothing more from any of them, and lets nobody wait who need not. */
@@ -144,13 +129,13 @@ export class ClientConnections {
   }
 
   /** Closes connections over which nothing comes, or a request too slowly. */
-  sweep (now: number): void {
+  sweep (now: number, elapsedMs: number): void {
     for (const { connection } of this.#sessions) {
       if (this.#countTraffic(connection) > 0) connection.lastActiveMs = now
       const idleMs = now - connection.lastActiveMs
       if (connection.midFrame && idleMs > midFrameMsMax) {
         connection.destroy(`nothing came for ${midFrameMsMax} ms in the middle of a request`)
-      } else if (connection.isFrameLate(sweepMs)) connection.destroy('its request came too slowly')
+      } else if (connection.isFrameLate(elapsedMs)) connection.destroy('its request came too slowly')
       else if (idleMs > this.#options.idleMs) connection.destroy(idleReason)
     }
   }
@@ -163,8 +148,3 @@ export class ClientConnections {
     return read + written
   }
 }
-
-const idleReason = 'idle'
-const stopReason = 'the broker stops'
-/** Ends of connections that are nobody's fault and no news. */
-const quietReasons = new Set(['', 'ECONNRESET', 'EPIPE', idleReason, stopReason])

@@ -1,7 +1,7 @@
 /** Which function serves each API. What stands here is what ApiVersions offers; a handler returns false to be offered the request again later. */
 import type { RequestOf } from '../../protocol/api.ts'
 import type { ApiName, Apis } from '../../protocol/apis.ts'
-import type { Exchange } from './exchange.ts'
+import type { Exchange } from './session.ts'
 import type { RequestContext } from './request-context.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
 import {
@@ -12,12 +12,7 @@ import {
   handleUnregisterBroker
 } from './requests/cluster.ts'
 import { handleDescribeConfigs, handleListConfigResources } from './requests/configs.ts'
-import {
-  handleDelayedCancel,
-  handleDelayedList,
-  handleDelayedQuery,
-  handleDelayedReschedule
-} from './requests/delayed.ts'
+import { handleDelayedList, pendingHandler } from './requests/delayed.ts'
 import { handleUpdateFeatures } from './requests/features.ts'
 import { handleFetch } from './requests/fetch.ts'
 import { handleFindCoordinator } from './requests/find-coordinator.ts'
@@ -34,7 +29,7 @@ import {
   handleSyncGroup
 } from './requests/groups.ts'
 import { handleHalfCheck } from './requests/half-check.ts'
-import { handleHalfCommit, handleHalfRollback, handleHalfState } from './requests/halves.ts'
+import { handleHalfState } from './requests/halves.ts'
 import { handleJobFind, handleJobFinish, handleJobPut, handleJobReserve, handleJobTubes } from './requests/jobs.ts'
 import { handleDescribeLogDirs } from './requests/log-dirs.ts'
 import { handleDescribeTopicPartitions, handleMetadata } from './requests/metadata.ts'
@@ -69,7 +64,7 @@ export type Handler<Name extends ApiName> = (
   context: RequestContext
 ) => boolean
 
-/** ApiVersions is answered by the network actor itself: it may come in a version that nobody knows. */
+/** ApiVersions is answered by the server itself: it may come in a version that nobody knows. */
 export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {
   produce: handleProduce,
   fetch: handleFetch,
@@ -121,16 +116,16 @@ export const routes: { readonly [Name in ApiName]?: Handler<Name> } = {
   listGroups: handleListGroups,
   deleteGroups: handleDeleteGroups,
   halfPrepare: handleHalfPrepare,
-  halfCommit: handleHalfCommit,
-  halfRollback: handleHalfRollback,
+  halfCommit: pendingHandler('commit'),
+  halfRollback: pendingHandler('roll-back'),
   halfCheck: handleHalfCheck,
   halfState: handleHalfState,
   orderedProduce: handleOrderedProduce,
   orderedSlots: handleOrderedSlots,
   delayedProduce: handleDelayedProduce,
-  delayedQuery: handleDelayedQuery,
-  delayedCancel: handleDelayedCancel,
-  delayedReschedule: handleDelayedReschedule,
+  delayedQuery: pendingHandler('query'),
+  delayedCancel: pendingHandler('cancel'),
+  delayedReschedule: pendingHandler('reschedule'),
   delayedList: handleDelayedList
 }
 

@@ -1,9 +1,10 @@
 /** What the broker keeps of one connected client: its connection, its requests in order, its fetch session. */
+import type { AnyApi } from '../../protocol/api.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
-import type { Connection, ConnectionOwner } from '../connection.ts'
-import type { Exchange } from './exchange.ts'
+import type { Connection, ConnectionOwner, Lender } from '../connection.ts'
+import type { Flushable, Gateway, Waiter } from '../gateway/gateway.ts'
 import type { FetchSession } from './fetch-session.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
@@ -22,13 +23,12 @@ export interface SessionHost {
   handleFrame(session: Session, bytes: Uint8Array, start: number, end: number): boolean
   handleHttp(session: Session, first: Uint8Array): void
   handleClosed(session: Session): void
-  /** Wants {@link Session.flush} at the end of this turn. Called once before each. */
-  handleDirty(session: Session): void
 }
 
-export class Session implements ConnectionOwner {
+export class Session implements ConnectionOwner, Flushable, Waiter {
   readonly connection: Connection
   readonly #host: SessionHost
+  readonly #gateway: Gateway
   readonly #writer: Writer
   readonly #exchanges = new Mailbox<Exchange>(exchangesMax, 8)
   #dirty = false
@@ -51,8 +51,9 @@ export class Session implements ConnectionOwner {
    * @param writer  of the thread: it is empty between flushes
    * @param open    makes the connection that this session owns
    */
-  constructor (host: SessionHost, writer: Writer, open: (owner: ConnectionOwner) => Connection) {
+  constructor (host: SessionHost, gateway: Gateway, writer: Writer, open: (owner: ConnectionOwner) => Connection) {
     this.#host = host
+    this.#gateway = gateway
     this.#writer = writer
     this.connection = open(this)
   }
@@ -82,7 +83,7 @@ export class Session implements ConnectionOwner {
   handleDirty (): void {
     if (this.#dirty) return
     this.#dirty = true
-    this.#host.handleDirty(this)
+    this.#gateway.flushAtTurnEnd(this)
   }
 
   /** Whether one more request may begin. If not, the connection is resumed when one can. */
@@ -165,5 +166,57 @@ export class Session implements ConnectionOwner {
     if (!this.#stalled) return
     this.#stalled = false
     this.connection.resume()
+  }
+}
+
+/** Work behind an exchange that lends memory to the answer, or waits for others before there is one. */
+export interface Work extends Lender {
+  /** The client has left before there is an answer: what only waits can stop. */
+  abandoned(): void
+  /** The broker stops: what only waits answers now. */
+  hurry?(): void
+}
+
+/** One request of a client and its response. Responses leave in the order of the requests, however they complete. */
+export class Exchange {
+  readonly session: Session
+  readonly api: AnyApi
+  readonly version: number
+  readonly correlationId: number
+  /** Monotonic milliseconds when the request was read. */
+  readonly startedAt: number
+  /** The answer's fields, once there is one. */
+  response: unknown
+  /** Ready to be written, or to be passed over. */
+  done = false
+  /** A request that wants no answer (acks 0). */
+  silent = false
+  /** Set by work that needs to know how its exchange ends. */
+  work: Work | undefined
+
+  constructor (session: Session, api: AnyApi, version: number, correlationId: number, startedAt: number) {
+    this.session = session
+    this.api = api
+    this.version = version
+    this.correlationId = correlationId
+    this.startedAt = startedAt
+  }
+
+  /** Ends the exchange with an answer. */
+  answer (response: unknown): void {
+    if (this.session.connection.closed) {
+      this.work?.release()
+      return
+    }
+    this.response = response
+    this.done = true
+    this.session.advance()
+  }
+
+  /** Ends the exchange without an answer. */
+  pass (): void {
+    this.silent = true
+    this.done = true
+    this.session.advance()
   }
 }

@@ -63,8 +63,4 @@ export class SurplusConnections implements SessionHost {
     this.#http.delete(session)
     this.#options.host.handleClosed(session)
   }
-
-  handleDirty (session: Session): void {
-    this.#options.host.handleDirty(session)
-  }
 }

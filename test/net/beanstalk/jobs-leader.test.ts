@@ -52,7 +52,7 @@ function leading (refuses: (message: AnyMessage) => boolean = () => false): Reac
 }
 
 async function open (t: Test, options: Parameters<typeof NetworkKit.open>[1]): Promise<number> {
-  return await listen(t, await NetworkKit.open(t, options))
+  return await listen(t, await NetworkKit.open(t, { ...options, links: partitionId }))
 }
 
 async function listen (t: Test, kit: NetworkKit): Promise<number> {
@@ -67,12 +67,12 @@ async function listen (t: Test, kit: NetworkKit): Promise<number> {
       total: (metric, index) => kit.metrics.at(metric, index)
     },
     {
-      port: new JobsLeader(kit.network, partitionId, seededChance(1), silentLogger),
+      port: new JobsLeader(kit.kafka.gateway, seededChance(1), silentLogger),
       metrics: kit.metrics,
       logger: silentLogger
     }
   )
-  kit.network.otherClients = server
+  kit.kafka.gateway.attach(server)
   const listener = await Listener.listen({
     host: '127.0.0.1',
     port: 0,
@@ -178,11 +178,14 @@ t.test('requests leave a silent leader when another one leads', async t => {
     else if (question !== undefined) unanswered.push(question.kind)
   }
   const cluster = clusterImage([ownNode, 2, 3].map(node => brokerImage(node as NodeId)))
-  const kit = await NetworkKit.open(t, { react: links, topics: [jobsImage(2)], cluster })
+  const kit = await NetworkKit.open(t, { react: links, links: partitionId, topics: [jobsImage(2)], cluster })
   const port = await listen(t, kit)
   const [worker, producer] = [play(port, 'a reserve'), play(port, 'a put 0 0 60 4~lost')]
   await until(() => unanswered.length === 2)
-  kit.network.metadata.replace([{ ...jobsImage(), partitions: [partitionImage({ leader: 3, term: 2 })] }], cluster)
+  kit.kafka.gateway.metadata.replace(
+    [{ ...jobsImage(), partitions: [partitionImage({ leader: 3, term: 2 })] }],
+    cluster
+  )
   t.match(await producer, /INTERNAL_ERROR/, 'a put may have been stored, and is not repeated')
   await play(port, 'a put 0 0 60 1~x')
   t.match(await worker, /RESERVED 1 1/)

@@ -10,6 +10,7 @@ import { openLog } from '../../../src/base/logging/logger.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { JobsServer, type JobsServerOptions } from '../../../src/net/beanstalk/jobs-server.ts'
 import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
+import type { Flushable } from '../../../src/net/gateway/gateway.ts'
 import { Listener } from '../../../src/net/listener.ts'
 import { isForeign } from '../../../src/net/peers/partition-frames.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
@@ -79,6 +80,7 @@ export async function startServer (
   const { leader } = time
   let token = 0
   let willFlush = false
+  const dirty: Flushable[] = []
   const port: JobsPort = {
     get now () {
       return time.now
@@ -95,12 +97,17 @@ export async function startServer (
       else leader.tell(notice)
     },
     nextToken: () => ++token,
+    flushAtTurnEnd: session => {
+      dirty.push(session)
+      port.turnEnd()
+    },
     turnEnd: () => {
       if (willFlush) return
       willFlush = true
       setImmediate(() => {
         willFlush = false
-        server.flush()
+        for (const session of dirty.splice(0)) session.flush()
+        server.turnEnded()
       })
     }
   }

@@ -108,7 +108,7 @@ t.test('nobody watches for a client that left while its fetch was planned', asyn
   })
   await until(() => planned !== undefined)
   client.close()
-  await until(() => kit.network.openExchanges === 0)
+  await until(() => kit.kafka.connections.openExchanges === 0)
   kit.system.tell(partitionId, { kind: 'plan' } as AnyMessage)
   t.equal(watches, 0)
   t.equal(kit.system.stats().openAsks, 0)
@@ -193,12 +193,12 @@ t.test('once the broker stops no request begins, whoever waits', async t => {
   const answers = Array.from({ length: 300 }, async () => await append(client, topic, 0, new Uint8Array(10)))
   // More requests than one client may have under way.
   await until(() => appends.length === 128)
-  kit.network.quiesce()
+  kit.kafka.quiesce()
   kit.system.tell(partitionId, { kind: 'answer' } as AnyMessage)
   await Promise.all(answers.slice(0, 128))
   await new Promise(resolve => setTimeout(resolve, 20))
   t.equal(appends.length, 0)
-  t.equal(kit.network.openExchanges, 0)
+  t.equal(kit.kafka.connections.openExchanges, 0)
   client.close()
   await Promise.allSettled(answers)
 })
@@ -291,7 +291,7 @@ t.test('large answers that nobody takes are made one at a time', async t => {
 
 t.test('a connection to an idle thread is not dated back to its last turn', async t => {
   const kit = await NetworkKit.open(t, {})
-  const frames = t.capture(kit.network, 'handleFrame', kit.network.handleFrame)
+  const frames = t.capture(kit.kafka, 'handleFrame', kit.kafka.handleFrame)
   await new Promise(resolve => setTimeout(resolve, 20))
   const before = systemClock.monotonicMs()
   await (await kit.connect(t)).call(apiVersions, 0, {})

@@ -1,10 +1,10 @@
 /** Requests that change the cluster are asked of this broker's own controller, which passes them on to the active one: clients may ask any broker. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Question } from '../../gateway/actor-request.ts'
-import { askForClient } from './ask-one.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
+import { callForClient } from './ask-one.ts'
 
 const timeoutMsMax = 120_000
 /** The controller answers by the client's deadline; past this much more it is gone. */
@@ -24,19 +24,14 @@ export const controllerDeadlineMs = (timeoutMs: number): number => clientTimeout
 export function askController<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
-  question: Question,
+  question: ActorRequest,
   deadlineMs: number,
   failed: (errorCode: number, errorMessage: string) => Response,
   succeeded: (reply: R) => Response
 ): void {
-  askForClient(
-    exchange,
-    context,
-    context.controller,
-    question,
-    deadlineMs,
-    reply => reply.kind === 'undeliverable' ? failed(...refusal(reply as Undeliverable)) : succeeded(reply as R)
-  )
+  callForClient(exchange, context, context.gateway.controller, question, deadlineMs, reply => {
+    exchange.answer(reply.kind === 'undeliverable' ? failed(...refusal(reply as Undeliverable)) : succeeded(reply as R))
+  })
 }
 
 function refusal ({ reason }: Undeliverable): [errorCode: number, errorMessage: string] {

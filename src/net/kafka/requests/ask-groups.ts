@@ -2,9 +2,9 @@
 import { type MetadataRead, noActor } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Question } from '../../gateway/actor-request.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { askOne } from './ask-one.ts'
 import { type Addressed, askSeveral } from './ask-several.ts'
 import { undeliverableCode } from './undeliverable.ts'
@@ -20,8 +20,8 @@ function coordinatorError (errorCode: number): number {
 }
 
 /** The controller answers when this thread knows all topics that there are at this moment, or when it cannot find that out: then what is known here must do. */
-const metadataRead = ({ controller }: RequestContext): Addressed => ({
-  target: controller,
+const metadataRead = ({ gateway }: RequestContext): Addressed => ({
+  target: gateway.controller,
   question: { kind: 'read-metadata', timeoutMs: 0 }
 })
 
@@ -29,13 +29,13 @@ const metadataRead = ({ controller }: RequestContext): Addressed => ({
 export function askGroup<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
-  question: Question & { readonly groupId: string },
+  question: ActorRequest & { readonly groupId: string },
   deadlineMs: number,
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response,
   readsMetadata = false
 ): void {
-  const target = context.coordinators.actorOf(question.groupId)
+  const target = context.gateway.coordinators.actorOf(question.groupId)
   if (target === noActor) return exchange.answer(failed(ErrorCode.NOT_COORDINATOR))
   if (!readsMetadata) {
     return askOne(
@@ -60,7 +60,7 @@ export interface GroupQuestions<Asked extends { readonly groupId: string }, Row 
   /** Each group once. */
   readonly groups: readonly Asked[]
   /** What one coordinator is asked about those that it runs. */
-  question(groups: readonly Asked[]): Question
+  question(groups: readonly Asked[]): ActorRequest
   rows(reply: Reply): readonly Row[]
   /** The row of a group of which nobody here said anything. */
   refused(group: Asked, errorCode: number): Row
@@ -80,9 +80,9 @@ export function askGroups<Asked extends { readonly groupId: string }, Row extend
   context: RequestContext,
   { groups, question, rows, refused, readsMetadata = false, respond }: GroupQuestions<Asked, Row>
 ): void {
-  const asked = [...Map.groupBy(groups, ({ groupId }) => context.coordinators.actorOf(groupId))].filter(([target]) =>
-    target !== noActor
-  )
+  const asked = [...Map.groupBy(groups, ({ groupId }) => context.gateway.coordinators.actorOf(groupId))].filter((
+    [target]
+  ) => target !== noActor)
   const questions: Addressed[] = asked.map(([target, groups]) => ({ target, question: question(groups) }))
   if (readsMetadata && asked.length > 0) questions.push(metadataRead(context))
   askSeveral(exchange, context, questions, groupDeadlineMs, replies => {

@@ -1,9 +1,9 @@
 /** The shape of most requests off the hot path: one question to one actor, one answer to the client. */
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Question } from '../../gateway/actor-request.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
 /**
@@ -16,37 +16,34 @@ export function askOne<R extends Reply, Response> (
   exchange: Exchange,
   context: RequestContext,
   target: ActorId,
-  question: Question,
+  question: ActorRequest,
   deadlineMs: number,
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response
 ): void {
-  askForClient(
-    exchange,
-    context,
-    target,
-    question,
-    deadlineMs,
-    reply => reply.kind === 'undeliverable' ? failed(undeliverableCode(reply as Undeliverable)) : succeeded(reply as R)
-  )
+  callForClient(exchange, context, target, question, deadlineMs, reply => {
+    exchange.answer(
+      reply.kind === 'undeliverable' ? failed(undeliverableCode(reply as Undeliverable)) : succeeded(reply as R)
+    )
+  })
 }
 
-/** As {@link askOne}, with one way to make the response. A client that leaves takes its question with it: others need the place, and a join may wait for minutes. */
-export function askForClient (
+/**
+ * Sends one request for an exchange. If the client leaves, the request is forgotten: others need its slot, and a join
+ * may wait for minutes.
+ */
+export function callForClient (
   exchange: Exchange,
-  context: RequestContext,
+  { gateway }: RequestContext,
   target: ActorId,
-  question: Question,
+  request: ActorRequest,
   deadlineMs: number,
-  respond: (reply: Reply) => unknown
+  callback: (reply: Reply) => void
 ): void {
   let correlation = 0
-  exchange.work = { abandoned: () => context.forget(correlation), release: () => {} }
-  const asker = {
-    answered: (_part: number, reply: Reply): void => {
-      exchange.work = undefined
-      exchange.answer(respond(reply))
-    }
-  }
-  correlation = context.ask(asker, 0, target, question, 0, deadlineMs)
+  exchange.work = { abandoned: () => gateway.forget(correlation), release: () => {} }
+  correlation = gateway.call(target, request, deadlineMs, reply => {
+    exchange.work = undefined
+    callback(reply)
+  })
 }

@@ -4,10 +4,10 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Asker } from '../../gateway/requests-in-flight.ts'
-import type { Question } from '../../gateway/actor-request.ts'
+import type { Requester } from '../../gateway/requests-in-flight.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { distinctBy, mergedBy } from './distinct.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
@@ -18,7 +18,7 @@ export interface PartitionQuestions<Asked extends { readonly index: number }, An
   readonly topics: ReadonlyArray<
     { readonly name: string, readonly topicId?: string, readonly partitions: readonly Asked[] }
   >
-  question(asked: Asked): Question
+  question(asked: Asked): ActorRequest
   /** An error code that needs no partition to know it; 0 by default. */
   problem?(asked: Asked): number
   /** A partition's part of the response before it is known; `errorCode` is set when it never will be. */
@@ -59,8 +59,8 @@ export function askPartitions<Asked extends { readonly index: number }, Answer e
     })
     exchange.answer(questions.respond?.(topics) ?? { topics })
   }
-  const asker: Asker = {
-    answered: (part, reply) => {
+  const requester: Requester = {
+    handleResponse: (part, reply) => {
       const answer = answers[part]!
       if (reply.kind !== 'undeliverable') return questions.answered(reply, answer, settle)
       answer.errorCode = undeliverableCode(reply as Undeliverable)
@@ -70,7 +70,7 @@ export function askPartitions<Asked extends { readonly index: number }, Answer e
   const correlations: number[] = []
   exchange.work = {
     abandoned: () => {
-      for (const correlation of correlations) context.forget(correlation)
+      for (const correlation of correlations) context.gateway.forget(correlation)
     },
     release: () => {}
   }
@@ -87,7 +87,9 @@ export function askPartitions<Asked extends { readonly index: number }, Answer e
       else if (target.actor === noActor) answer.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
       else {
         open++
-        correlations.push(context.ask(asker, part, target.actor, questions.question(one), 0, deadlineMs))
+        correlations.push(
+          context.gateway.request(requester, part, target.actor, questions.question(one), 0, deadlineMs)
+        )
       }
     }
   }

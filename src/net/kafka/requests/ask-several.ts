@@ -1,13 +1,13 @@
 /** The shape of requests that concern several actors: each is asked one question, and the client answered when all of them have. */
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Question } from '../../gateway/actor-request.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
 
 export interface Addressed {
   readonly target: ActorId
-  readonly question: Question
+  readonly question: ActorRequest
 }
 
 /** @param respond  makes the response from the replies, in the order of the questions; any of them may be `undeliverable` */
@@ -26,8 +26,8 @@ export function askSeveral (
     exchange.work = undefined
     exchange.answer(respond(replies))
   }
-  const asker = {
-    answered: (part: number, reply: Reply): void => {
+  const requester = {
+    handleResponse: (part: number, reply: Reply): void => {
       replies[part] = reply
       settle()
     }
@@ -35,12 +35,12 @@ export function askSeveral (
   const correlations: number[] = []
   exchange.work = {
     abandoned: () => {
-      for (const correlation of correlations) context.forget(correlation)
+      for (const correlation of correlations) context.gateway.forget(correlation)
     },
     release: () => {}
   }
   for (const [part, { target, question }] of questions.entries()) {
-    correlations.push(context.ask(asker, part, target, question, 0, deadlineMs))
+    correlations.push(context.gateway.request(requester, part, target, question, 0, deadlineMs))
   }
   settle()
 }

@@ -10,7 +10,7 @@ import {
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import type { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { liveBrokers } from './cluster.ts'
 import { configResource, configSource, isThisBroker } from './config-resources.ts'

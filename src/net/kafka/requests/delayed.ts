@@ -2,11 +2,9 @@
 import type { PendingAnswered, PendingAsk, PendingListed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
-import type { delayedCancel } from '../../../protocol/apis/delayed-cancel.ts'
 import type { delayedList } from '../../../protocol/apis/delayed-list.ts'
 import type { delayedQuery } from '../../../protocol/apis/delayed-query.ts'
-import type { delayedReschedule } from '../../../protocol/apis/delayed-reschedule.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 
@@ -22,51 +20,29 @@ type Answer = ResponseOf<typeof delayedQuery>['topics'][number]['partitions'][nu
 type ListAnswer = ResponseOf<typeof delayedList>['topics'][number]['partitions'][number]
 export type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
-export function handleDelayedQuery (
-  exchange: Exchange,
-  { topics }: RequestOf<typeof delayedQuery>,
-  context: RequestContext
-): boolean {
-  return askPending('query', exchange, topics, context)
-}
-
-export function handleDelayedCancel (
-  exchange: Exchange,
-  { topics }: RequestOf<typeof delayedCancel>,
-  context: RequestContext
-): boolean {
-  return askPending('cancel', exchange, topics, context)
-}
-
-export function handleDelayedReschedule (
-  exchange: Exchange,
-  { topics }: RequestOf<typeof delayedReschedule>,
-  context: RequestContext
-): boolean {
-  return askPending('reschedule', exchange, topics, context)
-}
-
-export function askPending (
-  action: PendingAsk['action'],
-  exchange: Exchange,
-  topics: ReadonlyArray<
+interface PendingRequest {
+  readonly topics: ReadonlyArray<
     { readonly name: string, readonly topicId: string, readonly partitions: readonly AskedPartition[] }
-  >,
-  context: RequestContext
-): true {
-  askPartitions(exchange, context, {
-    topics,
-    problem: ({ messages }) => messages.length > messagesMax ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
-    question: ({ messages }) => ({ kind: 'pending-ask', action, messages }),
-    unanswered: ({ index }): Writable<Answer> => ({ index, errorCode: ErrorCode.NONE }),
-    answered: (reply, answer, done) => {
-      const { errorCode, messages } = reply as PendingAnswered
-      answer.errorCode = errorCode
-      answer.messages = messages
-      done()
-    }
-  })
-  return true
+  >
+}
+
+/** Returns the handler of a request that names pending messages and does the same to each of them. */
+export function pendingHandler (action: PendingAsk['action']) {
+  return (exchange: Exchange, { topics }: PendingRequest, context: RequestContext): boolean => {
+    askPartitions(exchange, context, {
+      topics,
+      problem: ({ messages }) => messages.length > messagesMax ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
+      question: ({ messages }) => ({ kind: 'pending-ask', action, messages }),
+      unanswered: ({ index }): Writable<Answer> => ({ index, errorCode: ErrorCode.NONE }),
+      answered: (reply, answer, done) => {
+        const { errorCode, messages } = reply as PendingAnswered
+        answer.errorCode = errorCode
+        answer.messages = messages
+        done()
+      }
+    })
+    return true
+  }
 }
 
 export function handleDelayedList (

@@ -9,7 +9,7 @@ import { featureRange, levelFeature } from '../../../base/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { apiVersions } from '../../../protocol/apis/api-versions.ts'
 import type { updateFeatures } from '../../../protocol/apis/update-features.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController, controllerDeadlineMs } from './ask-controller.ts'
 

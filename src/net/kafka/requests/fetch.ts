@@ -19,10 +19,11 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { fetch } from '../../../protocol/apis/fetch.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'
-import type { Exchange, Work } from '../exchange.ts'
+import type { Exchange, Work } from '../session.ts'
 import { FetchSession, fetchTargets, sessionPartitionsMax, type FetchTarget } from '../fetch-session.ts'
-import type { RequestContext, TimeWaiter } from '../request-context.ts'
-import type { Asker } from '../../gateway/requests-in-flight.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { TimeWaiter } from '../../gateway/gateway.ts'
+import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { FetchReader, ReadLease } from '../fetch-reader.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { preferredReplica } from './read-replica.ts'
@@ -101,7 +102,7 @@ export function handleFetch (exchange: Exchange, request: Request, context: Requ
   return true
 }
 
-class FetchRequest implements Asker, TimeWaiter, Work {
+class FetchRequest implements Requester, TimeWaiter, Work {
   readonly #exchange: Exchange
   readonly #context: RequestContext
   readonly #session: FetchSession | undefined
@@ -195,7 +196,7 @@ class FetchRequest implements Asker, TimeWaiter, Work {
     const { offset, leaderEpoch, lastFetchedEpoch } = part.target
     const replicaOk = this.#rack !== ''
     // The answer may come before this returns.
-    const correlation = this.#context.ask(
+    const correlation = this.#context.gateway.request(
       this,
       i,
       part.actor,
@@ -215,7 +216,7 @@ class FetchRequest implements Asker, TimeWaiter, Work {
     part.correlation = correlation
   }
 
-  answered (i: number, reply: Reply): void {
+  handleResponse (i: number, reply: Reply): void {
     const part = this.#parts[i]!
     part.waiting = false
     if (reply.kind === 'fetched') {
@@ -233,7 +234,7 @@ class FetchRequest implements Asker, TimeWaiter, Work {
     } else if ((reply as Undeliverable).reason === 'moved' && this.#phase === 'watch') {
       // The partition goes to another thread while this waits: nothing is lost, it is asked again there.
       this.#open--
-      if (this.#moved.push(i) === 1) this.#context.onTimer(askAgainMs, { timeUp: () => this.#watchMoved() })
+      if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(askAgainMs, { timeUp: () => this.#watchMoved() })
       return
     } else {
       this.#dropCopy(part)
@@ -280,7 +281,7 @@ class FetchRequest implements Asker, TimeWaiter, Work {
       return
     }
     this.#phase = 'watch'
-    this.#timer = this.#context.onTimer(this.#waitMs, this)
+    this.#timer = this.#context.gateway.onTimer(this.#waitMs, this)
     // An answer may come while later partitions are still being asked; nothing is left to ask then.
     for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) this.#watch(i)
   }
@@ -324,14 +325,14 @@ class FetchRequest implements Asker, TimeWaiter, Work {
   #stopWatching (): void {
     // First of all: where an answer is given up, others may be handled at once.
     this.#phase = 'read'
-    if (this.#timer !== undefined) this.#context.cancelTimer(this.#timer)
+    if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
     for (const part of this.#parts) {
       if (!part.waiting) continue
       part.waiting = false
-      this.#context.forget(part.correlation)
-      this.#context.tell<Unwatch>(part.actor, {
+      this.#context.gateway.forget(part.correlation)
+      this.#context.gateway.tell<Unwatch>(part.actor, {
         kind: 'unwatch',
-        replyTo: this.#context.self,
+        replyTo: this.#context.gateway.self,
         correlation: part.correlation
       })
     }
@@ -407,7 +408,7 @@ class FetchRequest implements Asker, TimeWaiter, Work {
       const records = errorCode === ErrorCode.NONE && lease !== undefined ? lease.bytes : noBytes
       if (errorCode !== ErrorCode.NONE) this.#context.countError(errorCode)
       if (records.length > 0) {
-        this.#context.count(
+        this.#context.metrics.add(
           part.plan?.memory === undefined ? metrics.fetchedFileBytes : metrics.fetchedMemoryBytes,
           records.length
         )

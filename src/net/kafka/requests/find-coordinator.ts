@@ -4,7 +4,8 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../base/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { findCoordinator } from '../../../protocol/apis/find-coordinator.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Gateway } from '../../gateway/gateway.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController, controllerDeadlineMs } from './ask-controller.ts'
 
@@ -32,9 +33,9 @@ const nobody = (errorCode: number, errorMessage: string): Found => ({
 })
 
 export function handleFindCoordinator (exchange: Exchange, request: Request, context: RequestContext): boolean {
-  const missing = missingTopic(request.keyType, context)
+  const missing = missingTopic(request.keyType, context.gateway)
   const respond = (problem: string): Response => {
-    const find = (key: string): Found => findOne(request.keyType, key, exchange.version, context, problem)
+    const find = (key: string): Found => findOne(request.keyType, key, exchange.version, context.gateway, problem)
     return { ...find(request.key), coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) })) }
   }
   if (missing === undefined) {
@@ -54,7 +55,7 @@ export function handleFindCoordinator (exchange: Exchange, request: Request, con
 }
 
 /** Where coordinators of this type keep what they know, if that has to be made first. */
-function missingTopic (keyType: number, { coordinators, transactions }: RequestContext): InternalTopic | undefined {
+function missingTopic (keyType: number, { coordinators, transactions }: Gateway): InternalTopic | undefined {
   if (keyType === keyTypeGroup) return coordinators.isTopicMissing ? groupsTopic : undefined
   return keyType === keyTypeTransaction && transactions.isMissing ? transactionsTopic : undefined
 }
@@ -64,7 +65,7 @@ function findOne (
   keyType: number,
   key: string,
   version: number,
-  { coordinators, transactions }: RequestContext,
+  { coordinators, transactions }: Gateway,
   problem: string
 ): Found {
   if (keyType === keyTypeTransaction && !transactions.isKnown) {

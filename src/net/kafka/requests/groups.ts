@@ -28,7 +28,7 @@ import type { offsetDelete } from '../../../protocol/apis/offset-delete.ts'
 import type { offsetFetch } from '../../../protocol/apis/offset-fetch.ts'
 import type { syncGroup } from '../../../protocol/apis/sync-group.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
 import { askSeveral } from './ask-several.ts'
@@ -442,7 +442,7 @@ export function handleListGroups (
   type Response = ResponseOf<typeof listGroups>
   const { statesFilter: states, typesFilter: types } = request
   // A thread coordinates nothing by itself: tools ask all brokers, and would list each group several times.
-  const targets = exchange.session.thread !== undefined ? [] : context.coordinators.here()
+  const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()
   const questions = targets.map(target => ({ target, question: { kind: 'list-groups', states, types } as const }))
   askSeveral(exchange, context, questions, groupDeadlineMs, (replies): Response => {
     const groups = replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as GroupsListed).groups)

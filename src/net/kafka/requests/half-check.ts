@@ -14,9 +14,10 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { halfCheck } from '../../../protocol/apis/half-check.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
-import type { Exchange, Work } from '../exchange.ts'
-import type { Asker } from '../../gateway/requests-in-flight.ts'
-import type { RequestContext, TimeWaiter } from '../request-context.ts'
+import type { Exchange, Work } from '../session.ts'
+import type { TimeWaiter } from '../../gateway/gateway.ts'
+import type { Requester } from '../../gateway/requests-in-flight.ts'
+import type { RequestContext } from '../request-context.ts'
 import type { Writable } from './delayed.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
@@ -41,7 +42,7 @@ export function handleHalfCheck (exchange: Exchange, request: Request, context: 
   return true
 }
 
-class HalfCheckRequest implements Asker, TimeWaiter, Work {
+class HalfCheckRequest implements Requester, TimeWaiter, Work {
   readonly #exchange: Exchange
   readonly #request: Request
   readonly #context: RequestContext
@@ -81,13 +82,13 @@ class HalfCheckRequest implements Asker, TimeWaiter, Work {
     this.#exchange.work = this
     if (this.#parts.some(({ answer }) => answer.errorCode !== ErrorCode.NONE)) this.#isEnded = true
     else {
-      this.#timer = this.#context.onTimer(waitMs, this)
+      this.#timer = this.#context.gateway.onTimer(waitMs, this)
       for (let i = 0; i < this.#parts.length && !this.#isEnded; i++) {
         const part = this.#parts[i]!
         this.#open++
         part.isOpen = true
         // The answer may come before this returns.
-        part.correlation = this.#context.ask(
+        part.correlation = this.#context.gateway.request(
           this,
           i,
           part.actor,
@@ -100,7 +101,7 @@ class HalfCheckRequest implements Asker, TimeWaiter, Work {
     this.#settle()
   }
 
-  answered (i: number, reply: Reply): void {
+  handleResponse (i: number, reply: Reply): void {
     const part = this.#parts[i]!
     const { answer } = part
     part.isOpen = false
@@ -119,13 +120,13 @@ class HalfCheckRequest implements Asker, TimeWaiter, Work {
   timeUp (): void {
     if (this.#isEnded) return
     this.#isEnded = true
-    if (this.#timer !== undefined) this.#context.cancelTimer(this.#timer)
+    if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
     for (const { isOpen, actor, correlation } of this.#parts) {
       if (isOpen && correlation !== 0) {
-        this.#context.tell<HalfPollEnd>(actor, {
+        this.#context.gateway.tell<HalfPollEnd>(actor, {
           kind: 'half-poll-end',
           group: this.#request.groupId,
-          replyTo: this.#context.self,
+          replyTo: this.#context.gateway.self,
           correlation
         })
       }

@@ -1,32 +1,14 @@
-/** What producers and operators ask of half messages, other than to store them: the decision about them, and which wait for one. */
+/** HalfState: lists the half messages that wait for a decision. */
 import type { HalfListed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
-import type { halfCommit } from '../../../protocol/apis/half-commit.ts'
-import type { halfRollback } from '../../../protocol/apis/half-rollback.ts'
 import type { halfState } from '../../../protocol/apis/half-state.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
-import { askPending, pageMessagesMax, type Writable } from './delayed.ts'
+import { pageMessagesMax, type Writable } from './delayed.ts'
 
 type StateAnswer = ResponseOf<typeof halfState>['topics'][number]['partitions'][number]
-
-export function handleHalfCommit (
-  exchange: Exchange,
-  { topics }: RequestOf<typeof halfCommit>,
-  context: RequestContext
-): boolean {
-  return askPending('commit', exchange, topics, context)
-}
-
-export function handleHalfRollback (
-  exchange: Exchange,
-  { topics }: RequestOf<typeof halfRollback>,
-  context: RequestContext
-): boolean {
-  return askPending('roll-back', exchange, topics, context)
-}
 
 export function handleHalfState (
   exchange: Exchange,

@@ -6,12 +6,12 @@
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors/jobs/messages.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { Question, Reply, Undeliverable } from '../../../runtime/actor.ts'
-import type { Exchange, Work } from '../exchange.ts'
-import type { Asker } from '../../gateway/requests-in-flight.ts'
+import type { Exchange, Work } from '../session.ts'
+import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../request-context.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
-export class JobClaim implements Asker, Work {
+export class JobClaim implements Requester, Work {
   readonly #exchange: Exchange
   readonly #context: RequestContext
   readonly #target: ActorId
@@ -27,10 +27,10 @@ export class JobClaim implements Asker, Work {
 
   ask (question: Question<ClaimJobs | ClaimJob>, deadlineMs: number): void {
     this.#exchange.work = this
-    this.#context.ask(this, 0, this.#target, question, 0, deadlineMs)
+    this.#context.gateway.request(this, 0, this.#target, question, 0, deadlineMs)
   }
 
-  answered (_part: number, reply: Reply): void {
+  handleResponse (_part: number, reply: Reply): void {
     this.#exchange.work = undefined
     if (reply.kind === 'undeliverable') {
       return this.#exchange.answer({ errorCode: undeliverableCode(reply as Undeliverable) })
@@ -42,11 +42,11 @@ export class JobClaim implements Asker, Work {
 
   /** The jobs that are there by now are the answer. */
   hurry (): void {
-    this.#context.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token })
+    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token })
   }
 
   abandoned (): void {
-    this.#context.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token, isAbandoned: true })
+    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', token: this.#token, isAbandoned: true })
   }
 
   release (): void {}

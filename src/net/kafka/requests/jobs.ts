@@ -1,5 +1,5 @@
 /** The job queue for clients of Kafka's protocol. Their requests go to the broker that leads `__jobs`; the topic is made when somebody asks for it first. */
-import type { Question } from '../../gateway/actor-request.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
 import {
   isRepeatable,
   ownIdBytesMax,
@@ -23,7 +23,7 @@ import type { jobPut } from '../../../protocol/apis/job-put.ts'
 import type { jobReserve } from '../../../protocol/apis/job-reserve.ts'
 import type { jobTubes } from '../../../protocol/apis/job-tubes.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController, controllerDeadlineMs } from './ask-controller.ts'
 import { askOne } from './ask-one.ts'
@@ -54,7 +54,10 @@ export function handleJobPut (
       delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax
     )
   if (!isSound) return refuse(exchange, ErrorCode.INVALID_REQUEST)
-  const question: Question = { kind: 'put-jobs', jobs: jobs.map(job => ({ ...job, ttrMs: Math.max(1, job.ttrMs) })) }
+  const question: ActorRequest = {
+    kind: 'put-jobs',
+    jobs: jobs.map(job => ({ ...job, ttrMs: Math.max(1, job.ttrMs) }))
+  }
   return askLeader<JobsPut>(exchange, context, question, ({ errorCode, ids, known }) => ({ errorCode, ids, known }))
 }
 
@@ -167,7 +170,7 @@ export function handleJobTubes (
 function askLeader<R extends Reply> (
   exchange: Exchange,
   context: RequestContext,
-  question: Question,
+  question: ActorRequest,
   succeeded: (reply: R) => unknown
 ): boolean {
   const target = leaderFor(exchange, context)

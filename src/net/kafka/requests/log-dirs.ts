@@ -4,7 +4,7 @@ import type { LogDescribed } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 

@@ -12,7 +12,7 @@ import type { deleteRecords } from '../../../protocol/apis/delete-records.ts'
 import type { describeProducers } from '../../../protocol/apis/describe-producers.ts'
 import type { listOffsets } from '../../../protocol/apis/list-offsets.ts'
 import type { offsetForLeaderEpoch } from '../../../protocol/apis/offset-for-leader-epoch.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askPartitions } from './ask-partitions.ts'
 

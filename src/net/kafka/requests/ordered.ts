@@ -8,8 +8,8 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { orderedProduce } from '../../../protocol/apis/ordered-produce.ts'
 import type { orderedSlots } from '../../../protocol/apis/ordered-slots.ts'
 import { noPartition } from '../../gateway/metadata-cache.ts'
-import type { Question } from '../../gateway/actor-request.ts'
-import type { Exchange } from '../exchange.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController } from './ask-controller.ts'
 import { askSeveral } from './ask-several.ts'
@@ -49,7 +49,7 @@ export function handleOrderedSlots (
 }
 
 function told (answer: ResponseOf<typeof orderedSlots>, context: RequestContext): ResponseOf<typeof orderedSlots> {
-  if (answer.errorCode !== ErrorCode.NONE) context.count(metrics.orderedRoutingFailures, 1)
+  if (answer.errorCode !== ErrorCode.NONE) context.metrics.add(metrics.orderedRoutingFailures, 1)
   return answer
 }
 
@@ -69,7 +69,7 @@ export function handleOrderedProduce (
       partitions: topic === undefined ? slots.map(() => -1) : partitionsOf(topic, slots)
     }
   })
-  const questions = routed.flatMap(({ topic, slots, partitions }): Question[] =>
+  const questions = routed.flatMap(({ topic, slots, partitions }): ActorRequest[] =>
     topic === undefined || isInternal(topic) || !partitions.includes(-1)
       ? []
       : [{ kind: 'assign-slots', topicId: topic.id, slots }]
@@ -91,13 +91,13 @@ export function handleOrderedProduce (
   askSeveral(
     exchange,
     context,
-    questions.map(question => ({ target: context.controller, question })),
+    questions.map(question => ({ target: context.gateway.controller, question })),
     deadlineMs,
     replies => {
       const refusal = replies.map(reply => reply as Partial<SlotsAssigned>).find(({ errorCode }) =>
         errorCode !== ErrorCode.NONE
       )
-      if (refusal !== undefined) context.count(metrics.orderedRoutingFailures, 1)
+      if (refusal !== undefined) context.metrics.add(metrics.orderedRoutingFailures, 1)
       const problem = refusal === undefined
         ? {
           errorCode: ErrorCode.LEADER_NOT_AVAILABLE,

@@ -12,9 +12,9 @@ import type { produce } from '../../../protocol/apis/produce.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { CreditWanted } from '../../../runtime/credit.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import type { Asker } from '../../gateway/requests-in-flight.ts'
+import type { Requester } from '../../gateway/requests-in-flight.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
@@ -123,7 +123,7 @@ function describeProblem (problem: DelayProblem, badRecord: number, result: Resu
   if (badRecord >= 0) result.recordErrors = [{ batchIndex: badRecord, message }]
 }
 
-class ProduceRequest implements Asker {
+class ProduceRequest implements Requester {
   readonly #exchange: Exchange
   readonly #request: Request
   readonly #context: RequestContext
@@ -151,7 +151,7 @@ class ProduceRequest implements Asker {
       const { index, records } = topic.partitions[0]!
       const target = openPartition(context.metadata.find(topic.name, topic.topicId), index)
       return target === undefined || target.actor === noActor || records === null ||
-        context.admit(target.actor, records.length, this.#exchange.session)
+        context.gateway.admit(target.actor, records.length, this.#exchange.session)
     }
     const wanted: CreditWanted[] = []
     for (const topic of topics) {
@@ -163,7 +163,7 @@ class ProduceRequest implements Asker {
         }
       }
     }
-    return context.admitAll(wanted, this.#exchange.session)
+    return context.gateway.admitAll(wanted, this.#exchange.session)
   }
 
   dispatch (): void {
@@ -178,7 +178,7 @@ class ProduceRequest implements Asker {
     if (acks < -1 || acks > 1) refusal = ErrorCode.INVALID_REQUIRED_ACKS
     else if (!this.#exchange.api.serves(this.#exchange.version)) refusal = ErrorCode.UNSUPPORTED_VERSION
     // Without it batches of transactions are refused.
-    const transaction = transactionalId === null || !this.#context.transactions.isKnown
+    const transaction = transactionalId === null || !this.#context.gateway.transactions.isKnown
       ? undefined
       : { id: transactionalId, adds: this.#exchange.version >= joiningVersion }
     const { thread } = this.#exchange.session
@@ -200,7 +200,7 @@ class ProduceRequest implements Asker {
         } else if (records === null) {
           result.errorCode = ErrorCode.INVALID_RECORD
         } else if (refusal !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
-          this.#context.giveBack(target.actor, records.length)
+          this.#context.gateway.giveBack(target.actor, records.length)
           result.errorCode = refusal === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : refusal
           if (problem !== DelayProblem.none) describeProblem(problem, -1, result)
         } else {
@@ -218,14 +218,14 @@ class ProduceRequest implements Asker {
             prepares,
             transaction
           }
-          this.#context.ask(this, part, target.actor, append, records.length, deadlineMs)
+          this.#context.gateway.request(this, part, target.actor, append, records.length, deadlineMs)
         }
       }
     }
     this.#settle()
   }
 
-  answered (part: number, reply: Reply): void {
+  handleResponse (part: number, reply: Reply): void {
     const result = this.#results[part]!
     if (reply.kind === 'appended') {
       const appended = reply as Appended

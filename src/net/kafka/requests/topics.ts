@@ -14,7 +14,7 @@ import type { createPartitions } from '../../../protocol/apis/create-partitions.
 import type { createTopics } from '../../../protocol/apis/create-topics.ts'
 import type { deleteTopics } from '../../../protocol/apis/delete-topics.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from './ask-controller.ts'
 import { topicDescriber } from './configs.ts'

@@ -25,11 +25,11 @@ import type { endTxn } from '../../../protocol/apis/end-txn.ts'
 import type { initProducerId } from '../../../protocol/apis/init-producer-id.ts'
 import type { listTransactions } from '../../../protocol/apis/list-transactions.ts'
 import type { Reply } from '../../../runtime/actor.ts'
-import type { Question } from '../../gateway/actor-request.ts'
-import type { Exchange } from '../exchange.ts'
+import type { ActorRequest } from '../../gateway/actor-request.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { controllerDeadlineMs } from './ask-controller.ts'
-import { askOne } from './ask-one.ts'
+import { askOne, callForClient } from './ask-one.ts'
 import { type Addressed, askSeveral } from './ask-several.ts'
 
 /** A coordinator that has not answered by then is gone. */
@@ -72,7 +72,7 @@ function asker (
 /** Who coordinates this id here, or why it cannot be asked. */
 function coordinatorOf (
   transactionalId: string,
-  { transactions }: RequestContext
+  { gateway: { transactions } }: RequestContext
 ): { readonly target: ActorId } | { readonly errorCode: number } {
   if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
   // Of the errors that fit, this is the one on which every client gives up instead of asking again.
@@ -84,7 +84,7 @@ function coordinatorOf (
 function askCoordinator<R extends ProducerReady | TransactionJoined | TransactionDecided, Response> (
   exchange: Exchange,
   context: RequestContext,
-  question: Question & { readonly transactionalId: string },
+  question: ActorRequest & { readonly transactionalId: string },
   failed: (errorCode: number) => Response,
   succeeded: (reply: R) => Response
 ): void {
@@ -140,7 +140,7 @@ export function handleInitProducerId (
     askOne(
       exchange,
       context,
-      context.controller,
+      context.gateway.controller,
       { kind: 'allocate-producer-id' },
       deadlineMs,
       failed,
@@ -282,28 +282,15 @@ export function handleAddOffsetsToTxn (
       ({ errorCode }: TransactionJoined) => respond(errorCode)
     )
   }
-  if (context.coordinators.isTopicMissing) makeOffsetsTopic(exchange, context, join)
+  if (context.gateway.coordinators.isTopicMissing) makeOffsetsTopic(exchange, context, join)
   else join()
   return true
 }
 
 /** The first group may be one whose offsets are only written in transactions. kafkajs gives up when it is told to ask again. */
 function makeOffsetsTopic (exchange: Exchange, context: RequestContext, then: () => void): void {
-  let asked = 0
-  exchange.work = { abandoned: () => context.forget(asked), release: () => {} }
-  asked = context.ask(
-    {
-      answered: () => {
-        exchange.work = undefined
-        then()
-      }
-    },
-    0,
-    context.controller,
-    { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: makeTopicMs },
-    0,
-    controllerDeadlineMs(makeTopicMs)
-  )
+  const request = { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: makeTopicMs } as const
+  callForClient(exchange, context, context.gateway.controller, request, controllerDeadlineMs(makeTopicMs), then)
 }
 
 export function handleEndTxn (exchange: Exchange, request: RequestOf<typeof endTxn>, context: RequestContext): boolean {
@@ -335,7 +322,7 @@ export function handleDescribeTransactions (
   context: RequestContext
 ): boolean {
   type Response = ResponseOf<typeof describeTransactions>
-  const { metadata, transactions } = context
+  const { metadata, transactions } = context.gateway
   const ids = [...new Set(request.transactionalIds)]
   const asked = [...Map.groupBy(ids.filter(id => id !== ''), id => transactions.actorOf(id))].filter(([target]) =>
     target !== noActor
@@ -395,7 +382,7 @@ export function handleListTransactions (
   // With nothing but unknown states there is nothing to look for.
   const isEmpty = known.length === 0 && unknownStates.length > 0
   // Nor on the address of a thread: see handleListGroups.
-  const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.transactions.here()
+  const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
   const questions = targets.map(target => ({
     target,
     question: { kind: 'list-transactions', states: known, producerIds, openForMs } as const

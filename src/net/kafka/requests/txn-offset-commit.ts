@@ -3,7 +3,7 @@ import type { OffsetsCommitted } from '../../../actors/groups/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { txnOffsetCommit } from '../../../protocol/apis/txn-offset-commit.ts'
-import type { Exchange } from '../exchange.ts'
+import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { askGroup, groupDeadlineMs } from './ask-groups.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
@@ -66,7 +66,7 @@ export function handleTxnOffsetCommit (
 
 function problemOf (
   { groupId, producerEpoch, producerId, transactionalId }: RequestOf<typeof txnOffsetCommit>,
-  { transactions }: RequestContext
+  { gateway: { transactions } }: RequestContext
 ): number {
   if (groupId === '') return ErrorCode.INVALID_GROUP_ID
   if (transactionalId === '') return ErrorCode.INVALID_REQUEST

@@ -32,7 +32,7 @@ t.test('a question whose client has left is open no more', async t => {
   await until(() => asked.length === 4)
   t.equal(kit.system.stats().openAsks, 4)
   client.close()
-  await until(() => kit.network.connections === 0)
+  await until(() => kit.kafka.connections.count === 0)
   t.equal(kit.system.stats().openAsks, 0)
   for (const { replyTo, correlation } of asked) {
     kit.system.tell(replyTo, { kind: 'undeliverable', correlation, reason: 'dead' } as AnyMessage)

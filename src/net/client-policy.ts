@@ -1,0 +1,36 @@
+/** What the servers of all protocols decide alike about connections: which to reject, and which ends to log. */
+import type { Complaints } from './complaints.ts'
+import type { Connection } from './connection.ts'
+
+export interface ConnectionCapacity {
+  readonly connectionsMax: number
+  /** Returns why a connection with this file descriptor must be rejected, or undefined if it is accepted. */
+  readonly descriptorShortage?: (descriptor: number) => string | undefined
+}
+
+export const idleReason = 'idle'
+export const stopReason = 'the broker stops'
+/** These ends of a connection are ordinary. */
+const quietReasons = new Set(['', 'ECONNRESET', 'EPIPE', idleReason, stopReason])
+
+/** Returns why a new socket must be rejected while `count` others are served, or undefined if it is accepted. */
+export function rejectionOf (
+  handle: unknown,
+  count: number,
+  { connectionsMax, descriptorShortage }: ConnectionCapacity
+): string | undefined {
+  if (count >= connectionsMax) return `max_connections is reached: ${connectionsMax} on this thread`
+  const { fd } = handle as { readonly fd?: number }
+  return fd === undefined ? undefined : descriptorShortage?.(fd)
+}
+
+/** Logs why the broker closed a connection. Reasons that differ only in their numbers count as one kind. */
+export function logClosed (
+  complaints: Complaints,
+  { closeReason, remote, id }: Connection,
+  now: number,
+  text: string
+): void {
+  if (closeReason === undefined || quietReasons.has(closeReason)) return
+  complaints.say(closeReason.replaceAll(/-?\d+/g, ''), now, { remote, connection: id }, `${text}: ${closeReason}`)
+}

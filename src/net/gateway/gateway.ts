@@ -1,0 +1,353 @@
+/**
+ * The network actor of a thread, and the only way from a client protocol to the other actors.
+ *
+ * ```
+ *  kafka, beanstalk, http -> Gateway.request -> actor ... Gateway.receive -> Requester -> session -> flush at turn end
+ * ```
+ * The gateway keeps the thread's copy of the metadata, the requests in flight, their credit and the timers. It knows no
+ * protocol. A request that carries bytes is admitted only with credit of its targets; without credit, the gateway
+ * makes the connection wait.
+ */
+import type { MetadataChanged, MetadataImage, MetadataReplaced } from '../../actors/controller/messages.ts'
+import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import { transactionsTopic } from '../../base/domain/internal-topics.ts'
+import type { AskLeader } from '../../replica/link-messages.ts'
+import {
+  type Actor,
+  type Message,
+  type Outbox,
+  type Reply,
+  type Request,
+  type TimerId,
+  undeliverable
+} from '../../runtime/actor.ts'
+import type { ActorSystem } from '../../runtime/actor-system.ts'
+import type { Credits, CreditWanted } from '../../runtime/credit.ts'
+import type { Connection } from '../connection.ts'
+import type { ActorRequest } from './actor-request.ts'
+import { CoordinatorTopic } from './coordinator-topic.ts'
+import { Coordinators } from './coordinators.ts'
+import { forwardToLeader } from './leader-requests.ts'
+import { MetadataCache } from './metadata-cache.ts'
+import { type Requester, RequestsInFlight } from './requests-in-flight.ts'
+
+const resubscribeMs = 5
+const subscribeDeadlineMs = 5000
+const sweepMs = 5000
+/** The limit for all partitions together. It is below what a link to another thread may hold back. */
+const bytesInFlightMax = 16 * 1024 * 1024
+/** One frame of a client can turn into so many requests, so it is not begun with less free capacity. */
+const requestsPerFrame = 2048
+
+export interface GatewayOptions {
+  readonly self: ActorId
+  /** The incarnation of this actor. */
+  readonly life: number
+  readonly controller: ActorId
+  /** The coordinator that keeps all groups in memory, see {@link Coordinators}. */
+  readonly groups: ActorId
+  /** This thread's links to other brokers. A single broker has none, and sends nothing there. */
+  readonly links: ActorId
+  /** Sockets call in from outside any actor, so messages go through the system, which may deliver them at once. */
+  readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
+  readonly credits: Credits
+}
+
+/** The server of one client protocol on this thread. */
+export interface ProtocolServer {
+  /** Called every few seconds, to close idle and stuck connections. */
+  sweep(elapsedMs: number): void
+  /** Called at the end of a turn, after the sessions were flushed. */
+  turnEnded?(): void
+  /** Called while the metadata still has the topic. */
+  topicDeleted?(id: TopicId): void
+  /** Closes all connections, because the actor ends. */
+  end(): void
+}
+
+/** A session that collects the responses of a turn and writes them together. */
+export interface Flushable {
+  flush(): void
+}
+
+/** A session whose next request may have to wait for credit or capacity. */
+export interface Waiter {
+  readonly connection: Pick<Connection, 'resume'>
+  /** Set by the gateway until it resumes the connection. */
+  waitsToBegin: boolean
+}
+
+export interface TimeWaiter {
+  timeUp(): void
+}
+
+/** Never leaves this actor, so it may hold an object. */
+interface NetworkTimer extends Message {
+  readonly kind: 'network-timer'
+  readonly waiter: TimeWaiter
+}
+interface Sweep extends Message {
+  readonly kind: 'sweep'
+}
+interface Resubscribe extends Message {
+  readonly kind: 'resubscribe'
+}
+const sweep: Sweep = { kind: 'sweep' }
+const resubscribe: Resubscribe = { kind: 'resubscribe' }
+const tooManyInFlight = undeliverable(0, 'mailbox-full')
+
+export class Gateway implements Actor {
+  readonly self: ActorId
+  readonly controller: ActorId
+  readonly links: ActorId
+  readonly metadata = new MetadataCache()
+  /** The coordinators of consumer groups. */
+  readonly coordinators: Coordinators
+  readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
+
+  readonly #runtime: GatewayOptions['runtime']
+  readonly #credits: Credits
+  readonly #inFlight: RequestsInFlight
+  readonly #servers: ProtocolServer[] = []
+  #out!: Outbox
+  #dirty: Flushable[] = []
+  #spare: Flushable[] = []
+  /** Bytes of this thread's clients in rings, overflow lists and append memory: batches without a response. */
+  #bytesInFlight = 0
+  /** Sessions that wait for capacity, in the order of their arrival; each is here at most once. */
+  readonly #waiters: Waiter[] = []
+
+  constructor ({ self, life, controller, groups, links, runtime, credits }: GatewayOptions) {
+    this.self = self
+    this.controller = controller
+    this.links = links
+    this.coordinators = new Coordinators(this.metadata, groups)
+    this.#runtime = runtime
+    this.#credits = credits
+    this.#inFlight = new RequestsInFlight(life, (target, bytes) => {
+      if (bytes > 0) this.giveBack(target, bytes)
+      if (this.#waiters.length > 0) this.#resumeWaiters()
+    })
+  }
+
+  /** Adds a server, which then lives as long as this actor. */
+  attach (server: ProtocolServer): void {
+    this.#servers.push(server)
+  }
+
+  // ---- the actor
+
+  started (out: Outbox): void {
+    this.#out = out
+    out.timer(sweepMs, sweep)
+    this.#subscribe()
+  }
+
+  receive (message: Message): void {
+    switch (message.kind) {
+      case 'turn-end':
+        this.#flush()
+        break
+      case 'metadata-changed':
+        for (const id of (message as MetadataChanged).deleted) {
+          for (const server of this.#servers) server.topicDeleted?.(id)
+        }
+        this.metadata.change(message as MetadataChanged)
+        break
+      case 'metadata-replaced':
+        this.#replaceMetadata(message as MetadataReplaced)
+        break
+      case 'sweep':
+        for (const server of this.#servers) server.sweep(sweepMs)
+        this.#out.timer(sweepMs, sweep)
+        break
+      case 'resubscribe':
+        this.#subscribe()
+        break
+      case 'ask-leader':
+        forwardToLeader(this, message as AskLeader)
+        break
+      case 'network-timer':
+        ;(message as NetworkTimer).waiter.timeUp()
+        break
+      default:
+        this.#inFlight.respond(message as Reply)
+    }
+  }
+
+  /** Responses that are not encoded yet are dropped: the actor may have crashed while it encoded one. */
+  async close (): Promise<void> {
+    for (const server of this.#servers) server.end()
+  }
+
+  #subscribe (): void {
+    this.call(this.controller, { kind: 'subscribe-metadata' }, subscribeDeadlineMs, reply => {
+      if (reply.kind === 'metadata-image') this.#replaceMetadata(reply as MetadataImage)
+      else this.#out.timer(resubscribeMs, resubscribe)
+    })
+  }
+
+  #replaceMetadata ({ topics, cluster }: MetadataImage | MetadataReplaced): void {
+    this.metadata.replace(topics, cluster)
+  }
+
+  // ---- requests
+
+  /**
+   * Sends a request to an actor. The response goes to `requester`, possibly before this returns. With too many requests
+   * in flight it fails at once, as if the actor's mailbox were full.
+   *
+   * @param part   passed back with the response, for a requester with several requests
+   * @param bytes  the credit that was taken for the request; the response gives it back
+   * @returns the correlation, for {@link forget}
+   */
+  request (
+    requester: Requester,
+    part: number,
+    target: ActorId,
+    request: ActorRequest,
+    bytes: number,
+    deadlineMs: number
+  ): number {
+    if (this.#inFlight.capacity === 0) {
+      if (bytes > 0) this.giveBack(target, bytes)
+      requester.handleResponse(part, tooManyInFlight)
+      return 0
+    }
+    const correlation = this.#inFlight.add(requester, part, target, bytes)
+    const message = request as { -readonly [K in keyof Request]: Request[K] }
+    message.replyTo = this.self
+    message.correlation = correlation
+    this.#runtime.ask(target, message, deadlineMs)
+    return correlation
+  }
+
+  /** As {@link request}, off the hot path: without credit, and with a callback. */
+  call (target: ActorId, request: ActorRequest, deadlineMs: number, callback: (reply: Reply) => void): number {
+    return this.request({ handleResponse: (_part, reply) => callback(reply) }, 0, target, request, 0, deadlineMs)
+  }
+
+  /** As {@link call}, for responses without bytes: those are only borrowed. */
+  async callAsync (target: ActorId, request: ActorRequest, deadlineMs: number): Promise<Reply> {
+    return await new Promise(resolve => this.call(target, request, deadlineMs, resolve))
+  }
+
+  /** Sends a message that has no response. */
+  tell<M extends Message> (target: ActorId, message: NoInfer<M>): void {
+    this.#runtime.tell(target, message)
+  }
+
+  /** Drops the response to a request in flight. */
+  forget (correlation: number): void {
+    this.#inFlight.forget(correlation)
+    this.#runtime.forget(this.self, correlation)
+  }
+
+  // ---- admission: after a result of false, the gateway resumes the connection when it is worth trying again
+
+  /** Whether there is capacity for all requests that one frame of a client can turn into. */
+  admitFrame (waiter: Waiter): boolean {
+    return this.#inFlight.capacity >= requestsPerFrame || this.#waitForCapacity(waiter)
+  }
+
+  /** Takes credit of one actor. */
+  admit (target: ActorId, bytes: number, waiter: Waiter): boolean {
+    if (!this.#fits(bytes)) return this.#waitForCapacity(waiter)
+    if (!this.#credits.take(target, bytes)) return this.#waitForCredit([{ target, bytes }], waiter)
+    this.#bytesInFlight += bytes
+    return true
+  }
+
+  /** Takes credit of all these actors, or of none. */
+  admitAll (wanted: readonly CreditWanted[], waiter: Waiter): boolean {
+    let bytes = 0
+    for (const one of wanted) bytes += one.bytes
+    if (!this.#fits(bytes)) return this.#waitForCapacity(waiter)
+    if (!this.#credits.takeAll(wanted)) return this.#waitForCredit(wanted, waiter)
+    this.#bytesInFlight += bytes
+    return true
+  }
+
+  /** Gives back credit that was taken for a request that was not sent. */
+  giveBack (target: ActorId, bytes: number): void {
+    this.#bytesInFlight -= bytes
+    this.#credits.give(target, bytes)
+  }
+
+  /** A request that is larger than the limit goes alone. */
+  #fits (bytes: number): boolean {
+    return this.#bytesInFlight === 0 || this.#bytesInFlight + bytes <= bytesInFlightMax
+  }
+
+  #waitForCapacity (waiter: Waiter): false {
+    if (!waiter.waitsToBegin) {
+      waiter.waitsToBegin = true
+      this.#waiters.push(waiter)
+    }
+    return false
+  }
+
+  /** A session waits only once at a time, even if something else resumes its connection meanwhile. */
+  #waitForCredit (wanted: readonly CreditWanted[], waiter: Waiter): false {
+    if (!waiter.waitsToBegin) {
+      waiter.waitsToBegin = true
+      this.#credits.waitForAll(wanted, () => {
+        waiter.waitsToBegin = false
+        waiter.connection.resume()
+      })
+    }
+    return false
+  }
+
+  /** The waiters retry in order, until one finds no capacity. That one keeps the first place. */
+  #resumeWaiters (): void {
+    const waiters = this.#waiters
+    while (
+      waiters.length > 0 && this.#bytesInFlight < bytesInFlightMax && this.#inFlight.capacity >= requestsPerFrame
+    ) {
+      const waiter = waiters.shift()!
+      waiter.waitsToBegin = false
+      waiter.connection.resume()
+      if (waiter.waitsToBegin && waiters.at(-1) === waiter) {
+        waiters.unshift(waiters.pop()!)
+        return
+      }
+    }
+  }
+
+  // ---- time and turns
+
+  /** Monotonic milliseconds at the beginning of this turn. */
+  get now (): number {
+    return this.#runtime.now
+  }
+
+  /** Tells `waiter` once, after `delayMs`. */
+  onTimer (delayMs: number, waiter: TimeWaiter): TimerId {
+    return this.#out.timer<NetworkTimer>(delayMs, { kind: 'network-timer', waiter })
+  }
+
+  cancelTimer (timer: TimerId): void {
+    this.#out.cancel(timer)
+  }
+
+  /** Flushes the session at the end of this turn. A session calls this once before each flush. */
+  flushAtTurnEnd (session: Flushable): void {
+    this.#dirty.push(session)
+    this.#out.turnEnd()
+  }
+
+  /** Begins a turn if the thread is idle, and requests {@link ProtocolServer.turnEnded} at its end. */
+  turnEnd (): void {
+    this.#out.turnEnd()
+  }
+
+  #flush (): void {
+    const dirty = this.#dirty
+    this.#dirty = this.#spare
+    for (let i = 0; i < dirty.length; i++) dirty[i]!.flush()
+    dirty.length = 0
+    this.#spare = dirty
+    for (const server of this.#servers) server.turnEnded?.()
+  }
+}

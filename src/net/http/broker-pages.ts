@@ -1,0 +1,83 @@
+/** Collects what /health, /metrics and /cluster/status show, from the counters of all threads and through the gateway. */
+import type { BrokerConfig } from '../../base/config/config.ts'
+import { type Metric, metrics } from '../../base/metrics/metrics.ts'
+import { sumTopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import { apis } from '../../protocol/apis.ts'
+import { clusterStatus, orderedSlots, type OwnPartitions, ownPartitions } from '../gateway/cluster-status.ts'
+import type { Gateway } from '../gateway/gateway.ts'
+import { GroupLagReader } from './group-lag.ts'
+import { type Health, healthOf } from './health.ts'
+import type { HttpPages } from './http-server.ts'
+import { type MetricsPage, metricsPage } from './metrics-page.ts'
+import { readTubes } from './tube-counts.ts'
+
+export interface PageOptions {
+  readonly config: BrokerConfig
+  readonly broker: { readonly nodeId: number, readonly clusterId: string }
+  /** The broker is no member of a cluster of several. */
+  readonly isAlone: boolean
+  readonly threads: number
+  readonly metrics: SharedArrayBuffer
+  readonly topicMetrics: SharedArrayBuffer
+  /** Returns the sum of a metric over all threads. */
+  readonly total: (metric: Metric) => number
+}
+
+export class BrokerPages implements HttpPages {
+  readonly #gateway: Gateway
+  readonly #options: PageOptions
+  readonly #groupLag: GroupLagReader
+
+  constructor (gateway: Gateway, options: PageOptions) {
+    this.#gateway = gateway
+    this.#options = options
+    this.#groupLag = new GroupLagReader(gateway, options.config.metricsGroupPartitions)
+  }
+
+  health (): Health {
+    const { config, isAlone, total } = this.#options
+    return healthOf({
+      node: config.nodeId,
+      metadata: this.#gateway.metadata,
+      isAlone,
+      leaderlessPartitions: this.ownPartitions().leaderless,
+      quarantinedPartitions: total(metrics.quarantinedPartitions),
+      refusingPartitions: total(metrics.refusingPartitions),
+      stalledPartitions: total(metrics.stalledPartitions)
+    })
+  }
+
+  async metrics (): Promise<MetricsPage> {
+    const { config, broker, threads, metrics: counters, topicMetrics } = this.#options
+    const { metadata } = this.#gateway
+    const { version } = await import('../../base/package-version.ts')
+    const topics = new Map<string, readonly number[]>()
+    for (const [topicId, values] of sumTopicMetrics(topicMetrics, threads)) {
+      const topic = metadata.byId(topicId)
+      if (topic !== undefined) topics.set(topic.name, values)
+    }
+    const [groups, tubes] = await Promise.all([this.#groupLag.read(), readTubes(this.#gateway, config.metricsTubes)])
+    const isController = metadata.cluster.controller === broker.nodeId
+    const slots = orderedSlots(isController ? metadata.topics() : [], config.metricsTopics)
+    const partitions = this.ownPartitions()
+    return await metricsPage(counters, apiName, { version, isController, partitions, topics, slots, groups, tubes })
+  }
+
+  clusterStatus (): object {
+    const { nodeId, clusterId } = this.#options.broker
+    const { metadata } = this.#gateway
+    return { clusterId, nodeId, ...clusterStatus(metadata.cluster, metadata.topics()) }
+  }
+
+  ownPartitions (): OwnPartitions {
+    const { isAlone, total } = this.#options
+    const { metadata } = this.#gateway
+    const counts = ownPartitions(metadata.cluster, metadata.topics())
+    // Without a majority the metadata does not learn that a leader is gone, but the replicas notice it.
+    return isAlone ? counts : { ...counts, leaderless: Math.max(counts.leaderless, total(metrics.leaderlessReplicas)) }
+  }
+}
+
+function apiName (key: number): string | undefined {
+  return Object.values(apis).find(api => api.key === key)?.name
+}
