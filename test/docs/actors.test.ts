@@ -9,9 +9,10 @@ const declaration = /readonly kind: '([a-z-]+)'/g
 const kindsIn = (path: string): string[] =>
   [...readFileSync(path, 'utf8').matchAll(declaration)].map(match => match[1]!)
 
-/** First cells of table rows that hold one kind. */
+/** The kinds in the first two columns of the tables: messages and their responses. */
 const documented = new Set(
-  [...readFileSync('docs/internals/actors.md', 'utf8').matchAll(/^\| `([a-z-]+)` \|/gm)].map(match => match[1]!)
+  [...readFileSync('docs/internals/actors.md', 'utf8').matchAll(/^\| `[^|]*\|[^|]*/gm)]
+    .flatMap(([cells]) => Array.from(cells.matchAll(/`([a-z-]+)`/g), ([, kind]) => kind!))
 )
 
 t.test('every message of an actor has its row', async t => {

@@ -177,7 +177,7 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
   const settleRefusal = async (): Promise<void> => {
     for (let i = 0; i < 50 && host.log.refusal !== undefined; i++) {
       if (host.log.refusal === 'broken') {
-        // What a failed sync left in the page cache is trusted by whoever opens the log again: see docs/internals/storage.md, "Not covered".
+        // What a failed sync left in the page cache is trusted by whoever opens the log again: see docs/internals/storage.md, "Limits".
         disk.fault = undefined
         await host.log.close()
         boot++
