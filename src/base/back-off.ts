@@ -6,19 +6,21 @@ export interface BackOff {
   readonly firstMs: number
   /** No delay is longer. */
   readonly msMax: number
+  /** Each failure multiplies the delay by this; 2 by default. */
+  readonly factor?: number
 }
 
 /** Jitter shortens a delay by up to this fraction, as in Kafka's clients. It never lengthens one, so `msMax` holds. */
 export const jitterFraction = 0.2
 
 /**
- * Returns the delay before the next attempt, which doubles with each failure.
+ * Returns the delay before the next attempt, which grows with each failure.
  *
  * @param failures  consecutive failures so far, from 1
  * @param random    adds jitter, so that clients that failed together do not retry together
  */
-export function backOffMs ({ firstMs, msMax }: BackOff, failures: number, random?: Chance): number {
-  // A larger exponent would overflow to Infinity, and 0 * Infinity is NaN.
-  const ms = Math.min(firstMs * 2 ** Math.min(failures - 1, 64), msMax)
+export function backOffMs ({ firstMs, msMax, factor = 2 }: BackOff, failures: number, random?: Chance): number {
+  // The power may overflow to Infinity, and 0 * Infinity is NaN.
+  const ms = Math.min(firstMs * Math.min(factor ** (failures - 1), Number.MAX_VALUE), msMax)
   return random === undefined ? ms : Math.round(ms * (1 - jitterFraction * random.next()))
 }

@@ -3,12 +3,12 @@
  * take minutes; with back-off, so that waiting costs nobody anything; and saying what for.
  */
 import { setTimeout as sleepFor } from 'node:timers/promises'
+import { backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { Chance } from '../base/prng.ts'
 
-const delayMsMin = 100
-const delayMsMax = 1000
+const pauseBackOff = { firstMs: 100, msMax: 1000, factor: 1.5 }
 /** Another reason is told after this time, the same one again after that. */
 const changedMs = 1000
 const repeatMs = 30_000
@@ -30,7 +30,8 @@ export class Waiting {
   readonly #signal: AbortSignal
   readonly #sleep: Sleep
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  #delayMs = delayMsMin
+  /** Consecutive pauses for the same reason. */
+  #pauses = 0
   #last = ''
   #said = ''
   #saidAt = 0
@@ -48,7 +49,7 @@ export class Waiting {
 
   /** Waits a little longer than last time, or exactly so long. `what` completes "waiting for …". @throws the signal's reason */
   async pause (what: string, exactlyMs?: number): Promise<void> {
-    if (what !== this.#last) this.#delayMs = delayMsMin
+    this.#pauses = what === this.#last ? this.#pauses + 1 : 1
     this.#last = what
     const now = this.#clock.monotonicMs()
     if (this.#said === '' || now - this.#saidAt >= (what === this.#said ? repeatMs : changedMs)) {
@@ -57,8 +58,7 @@ export class Waiting {
       this.#saidAt = now
     }
     // Brokers that were started together do not ask together.
-    const ms = exactlyMs ?? this.#delayMs * (0.5 + this.#chance.next())
-    this.#delayMs = Math.min(delayMsMax, this.#delayMs * 1.5)
+    const ms = exactlyMs ?? backOffMs(pauseBackOff, this.#pauses) * (0.5 + this.#chance.next())
     await this.unlessStopped(this.#sleep(ms, this.#signal))
   }
 

@@ -1,4 +1,5 @@
 /** Starts, crashes, restarts, moves and ends of one thread's actors. */
+import { backOffMs } from '../base/back-off.ts'
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
@@ -168,7 +169,7 @@ export class ActorLifecycle {
       onEvent({ kind: 'actor-given-up', actor: cell.self, attempt, error })
       return
     }
-    const restartMs = Math.min(limits.restartMsMax, limits.restartFirstMs * 2 ** (attempt - 1))
+    const restartMs = backOffMs({ firstMs: limits.restartFirstMs, msMax: limits.restartMsMax }, attempt)
     onEvent({ kind: 'actor-crashed', actor: cell.self, attempt, restartMs, error })
     cell.cancelRestart = scheduler.later(restartMs, () => {
       cell.cancelRestart = undefined

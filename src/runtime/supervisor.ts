@@ -7,6 +7,7 @@
  * and its actors start on it.
  */
 import type { ResourceLimits } from 'node:worker_threads'
+import { backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorNames } from './actor-names.ts'
@@ -355,7 +356,10 @@ export class Supervisor implements Placer {
       this.#onEvent({ kind: 'thread-given-up', thread: slot.index, attempt: slot.attempt })
       return
     }
-    const delayMs = Math.min(this.#options.restartMsMax, this.#options.restartFirstMs * 2 ** (slot.attempt - 1))
+    const delayMs = backOffMs(
+      { firstMs: this.#options.restartFirstMs, msMax: this.#options.restartMsMax },
+      slot.attempt
+    )
     setTimeout(() => {
       if (this.#closing) return
       this.#replace(slot).catch(() => {

@@ -2,13 +2,13 @@
  * A broker that starts with its folder and hears of no leader: the others may look for it where it was before, or not at all any more. It asks
  * to join, again and again, until it hears one.
  */
+import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { ControllerOptions } from './options.ts'
 
-const delayMsMin = 1000
-const delayMsMax = 4000
+const joinBackOff = { firstMs: 1000, msMax: 4000 }
 
 /** What came of asking everybody once. */
 export interface JoinAsked extends Message {
@@ -24,7 +24,7 @@ export class Rejoin {
   #isBack: boolean
   #asking = false
   #dueAt = 0
-  #delayMs = delayMsMin
+  #attempts = 0
   /** The cluster has given the place of this broker to another folder, or to nobody: what is known here is not the cluster's word any more. */
   #refusal: string | undefined
 
@@ -47,8 +47,7 @@ export class Rejoin {
 
   asked ({ peers, refusal }: JoinAsked, now: number): void {
     this.#asking = false
-    this.#dueAt = now + this.#delayMs
-    this.#delayMs = Math.min(delayMsMax, this.#delayMs * 2)
+    this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
     if (refusal !== undefined && refusal !== this.#refusal) {
       this.#options.note({ refusal }, 'the cluster does not take this broker back: it serves nobody until it does')
     }

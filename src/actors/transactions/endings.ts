@@ -8,6 +8,7 @@
  * ```
  * The participants that did not take their last question have few questions together: they must not hold up those of others.
  */
+import { backOffMs } from '../../base/back-off.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { ActorId, TopicId } from '../../base/domain/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
@@ -36,8 +37,7 @@ export const endingLimits: EndingLimits = {
 const answerMs = 10_000
 /** For the way to the leader and back. */
 const graceMs = 1000
-const pauseMsMin = 50
-const pauseMsMax = 1000
+const retryBackOff = { firstMs: 50, msMax: 1000 }
 
 export interface EndingsOptions {
   /** The network actor of this thread: it knows who leads a partition. */
@@ -56,8 +56,8 @@ interface Participant {
   /** By transactional id. */
   readonly markers: Map<string, TransactionMarker>
   questions: number
-  /** Before the next question; 0: it took the last one. */
-  pauseMs: number
+  /** Consecutive back-offs; 0: the participant accepted the last request. */
+  failures: number
   readonly pause: Deadline<Outbox>
 }
 
@@ -130,11 +130,10 @@ export class Endings {
     if (isRetry) this.#retries--
     const refused = markers.filter((_, index) => !isTaken(reply, index))
     for (const [id, marker] of refused) participant.markers.set(id, marker)
-    if (refused.length === 0) participant.pauseMs = 0
+    if (refused.length === 0) participant.failures = 0
     else if (participant.pause.dueMs === Infinity) {
-      participant.pauseMs = Math.min(Math.max(pauseMsMin, participant.pauseMs * 2), pauseMsMax)
       this.#ready.delete(participant)
-      this.#options.deadlines.set(participant.pause, now + participant.pauseMs)
+      this.#options.deadlines.set(participant.pause, now + backOffMs(retryBackOff, ++participant.failures))
     }
     this.#offer(participant)
     for (const [id] of markers) if (!participant.markers.has(id)) this.#tookMarker(id, now)
@@ -152,7 +151,7 @@ export class Endings {
       partition,
       markers: new Map(),
       questions: 0,
-      pauseMs: 0,
+      failures: 0,
       pause: new Deadline<Outbox>(key, out => {
         this.#offer(participant)
         out.turnEnd()
@@ -164,14 +163,14 @@ export class Endings {
 
   /** Lets it be asked, if there is something to say and nothing against it. */
   #offer (participant: Participant): void {
-    const { markers, pause, pauseMs, questions } = participant
+    const { markers, pause, failures, questions } = participant
     if (markers.size === 0 || pause.dueMs !== Infinity) return
-    if (pauseMs === 0 && questions < this.#options.limits.participantQuestionsMax) this.#ready.add(participant)
-    else if (pauseMs > 0 && questions === 0) this.#retried.add(participant)
+    if (failures === 0 && questions < this.#options.limits.participantQuestionsMax) this.#ready.add(participant)
+    else if (failures > 0 && questions === 0) this.#retried.add(participant)
   }
 
   #ask (participant: Participant, out: Outbox): void {
-    const { topicId, partition, pauseMs } = participant
+    const { topicId, partition, failures } = participant
     const markers = [...participant.markers.entries().take(this.#options.limits.markersMax)]
     for (const [id] of markers) participant.markers.delete(id)
     const question: Omit<WriteMarkers, 'replyTo' | 'correlation'> = {
@@ -185,7 +184,7 @@ export class Endings {
       waitMs: answerMs
     }, answerMs + graceMs)
     participant.questions++
-    const isRetry = pauseMs > 0
+    const isRetry = failures > 0
     if (isRetry) this.#retries++
     this.#questions.set(correlation, { participant, markers, isRetry })
   }

@@ -1,4 +1,5 @@
 /** How often a message that failed is tried again, and when. */
+import { backOffMs } from '../../base/back-off.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
@@ -95,6 +96,5 @@ function delayOf (name: string, delay: Duration): number {
 
 /** How long a message waits after so many failures. */
 export function retryDelayMs ({ initialDelayMs, backoffFactor, maxDelayMs }: CheckedPolicy, failures: number): number {
-  const factor = Math.min(backoffFactor ** (failures - 1), Number.MAX_VALUE)
-  return Math.round(Math.min(initialDelayMs * factor, maxDelayMs))
+  return Math.round(backOffMs({ firstMs: initialDelayMs, msMax: maxDelayMs, factor: backoffFactor }, failures))
 }

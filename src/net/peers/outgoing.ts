@@ -12,6 +12,7 @@
  * What is sent while it is not open is dropped: until the welcome nobody knows which version to write it in. So is what had not
  * left when a connection ended: nobody knows how much of that has arrived.
  */
+import { backOffMs } from '../../base/back-off.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
@@ -33,8 +34,7 @@ import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
 /** From the begin of an attempt to the welcome: a peer's thread that stands still has accepted it, another one may do better. */
 const openMsMax = { [Purpose.bulk]: 2000, [Purpose.beat]: 1000 } as const
-const retryMsFirst = 50
-const retryMsMax = 2000
+const retryBackOff = { firstMs: 50, msMax: 2000 }
 /** A connection that lived this long was a good one: the next attempt counts as the first. */
 const stableMs = 1000
 /** Hellos in a row without a welcome, one a second. Before the first of them everything had left: no more than a kernel holds is ahead of it. */
@@ -142,8 +142,7 @@ export class Outgoing {
     this.#attempt = undefined
     const wasOpen = attempt.isOpen
     if (wasOpen && this.#host.now - attempt.openedAt > stableMs) this.#failures = 0
-    const retryMs = Math.min(retryMsFirst * 2 ** this.#failures, retryMsMax)
-    this.#failures = Math.min(this.#failures + 1, 16)
+    const retryMs = backOffMs(retryBackOff, ++this.#failures)
     this.#retry = this.#host.later(retryMs * (0.5 + this.#host.chance() / 2), () => {
       this.#retry = undefined
       this.connect()
