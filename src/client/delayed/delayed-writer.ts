@@ -6,7 +6,7 @@ import { Codec } from '../../record/compression.ts'
 import type { Admission } from '../producer/admission.ts'
 import type { RawMessage } from '../arguments.ts'
 import { BatchBuilder } from '../producer/batch-builder.ts'
-import { BrokerError, topicError } from '../errors/broker-error.ts'
+import { type BrokerError, topicError } from '../errors/broker-error.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
@@ -20,6 +20,7 @@ import { PartitionChoice } from '../producer/partitioner.ts'
 import type { Partitioner } from '../producer/producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
+import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 
 export interface Delay {
   /** The header that says when, and its value; that of a half message names its transaction. */
@@ -46,12 +47,6 @@ const batchBytesMax = 1_000_000
 const ownIdsMax = 500
 /** How often a message is sent again because of others. */
 const roundsMax = 2 * ownIdsMax
-/** The partition does not know what this producer sent before. */
-const forgotten: ReadonlySet<string> = new Set([
-  'OUT_OF_ORDER_SEQUENCE_NUMBER',
-  'UNKNOWN_PRODUCER_ID',
-  'INVALID_PRODUCER_EPOCH'
-])
 
 export class DelayedWriter {
   readonly #router: TopicRouter
@@ -151,33 +146,33 @@ export class DelayedWriter {
       builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)),
       ownIds: 0
     })
-    let producer: ProducerIdentity | undefined
+    let sequence = new ProducerSequence()
     let topicId = ''
-    let sequence = 0
     const store = async (batch: Batch, outage: Outage | undefined, mayBegin = true): Promise<Stored> => {
       const { builder } = batch
       const asked = this.#producer ??= this.#router.cluster.producerIdentity()
       let attempts = 0
       try {
         const identity = await inTimeFor(outage)(asked)
-        if (producer !== identity) sequence = 0
-        producer = identity
-        let records = builder.finish(Codec.none, identity, sequence)
+        if (sequence.producer !== identity) sequence = new ProducerSequence(identity)
+        let records = sequence.stamp(builder, Codec.none)
         const stored = await this.#router.askLeader(topic, partition, true, async (connection, { id }) => {
           attempts++
           // A topic that was made anew has seen no batch of this producer.
-          if (id !== topicId && sequence > 0) records = builder.finish(Codec.none, identity, sequence = 0)
+          if (id !== topicId && sequence.next > 0) {
+            sequence.next = 0
+            records = sequence.stamp(builder, Codec.none)
+          }
           topicId = id
           return await this.#store(connection, topic, id, partition, records)
         }, outage)
-        if (stored.refusal === undefined) sequence = (sequence + builder.count) % 2 ** 31
+        if (stored.refusal === undefined) sequence.advance(builder.count)
         return stored
       } catch (error) {
-        const code = error instanceof BrokerError && !error.canRetry ? error.code : undefined
-        // A batch that was refused took no sequence numbers. Of any other nobody knows whether it did.
-        if (code !== undefined && !forgotten.has(code)) throw error
+        if (isRejected(error) && !isForgotten(error)) throw error
+        // The sequence numbers that the partition expects are unknown, so the next batch needs a new producer id.
         if (this.#producer === asked) this.#producer = undefined
-        if (code === undefined || attempts > 1 || !mayBegin) throw error
+        if (!isRejected(error) || attempts > 1 || !mayBegin) throw error
       }
       return await store(batch, outage, false)
     }

@@ -36,12 +36,6 @@ export interface OpenBatch extends Load<BatchBuilder, BatchAnswer> {
   hasBegunAnew: boolean
 }
 
-/** The partition does not know what this producer sent before. */
-const forgotten: ReadonlySet<string> = new Set([
-  'OUT_OF_ORDER_SEQUENCE_NUMBER',
-  'UNKNOWN_PRODUCER_ID',
-  'INVALID_PRODUCER_EPOCH'
-])
 /** Refusals that may end, and that come before anything is written. */
 const unstored: ReadonlySet<string> = new Set([
   'NOT_ENOUGH_REPLICAS',
@@ -85,5 +79,3 @@ export function mayBeStored (failure: unknown): boolean {
   if (!(failure instanceof BrokerError)) return failure instanceof ConnectionError || failure instanceof ClosedError
   return failure.code === 'UNKNOWN_SERVER_ERROR' || (failure.canRetry && !unstored.has(failure.code))
 }
-
-export const isForgotten = (failure: unknown): boolean => failure instanceof BrokerError && forgotten.has(failure.code)

@@ -22,26 +22,18 @@ import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { BatchBuilder, codecFor } from './batch-builder.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
-import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { beforeDeadline, brokerTimeoutMs, fillingShare, retryDelayMs } from '../deadlines.ts'
 import { tellOfRetry } from '../tracing/diagnostics.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { BatchLane, Load } from './accumulator.ts'
-import {
-  type BatchAnswer,
-  canRepeat,
-  isForgotten,
-  mayBeStored,
-  openBatch,
-  type OpenBatch,
-  settled
-} from './open-batch.ts'
+import { type BatchAnswer, canRepeat, mayBeStored, openBatch, type OpenBatch, settled } from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { produceBatch, type ProduceResult } from '../cluster/wire.ts'
+import { isForgotten, ProducerSequence } from './producer-sequence.ts'
 
 export interface PartitionWriterOptions {
   readonly topic: string
@@ -66,7 +58,6 @@ export interface PartitionWriterOptions {
 const underWayMax = 5
 /** Of the largest batch that a topic takes: compression can make one longer. */
 const usableShare = 0.95
-const epochMax = 32_767
 /** With acks=0 there is no answer. Otherwise one without the partition says nothing about the batch. */
 const noAnswer = (acks: number): ProduceResult => ({
   errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR,
@@ -91,9 +82,8 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   #whenStopped: () => void = () => {}
   /** Of the batch that fills. It must not keep a process alive that has nothing else to do. */
   #lingering: NodeJS.Timeout | undefined
-  /** Its own, for this partition alone. Undefined: without acks=all, or still to be asked for. */
-  #producer: ProducerIdentity | undefined
-  #sequence = 0
+  /** With acks=all the writer requests a producer id for this partition alone. */
+  readonly #sequence = new ProducerSequence()
   /** Memory to use again. While there is nothing to send, the garbage collector may have it. */
   #spares: BatchBuilder[] | undefined = []
   #restingSpares: WeakRef<BatchBuilder[]> | undefined
@@ -206,10 +196,10 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
 
   async #connect (isAgain: boolean): Promise<Connection> {
     const { topic, partition, acks } = this.#options
-    if (acks === -1 && this.#producer === undefined) {
+    if (acks === -1 && this.#sequence.producer === undefined) {
       const producer = await this.#router.cluster.producerIdentity()
       // An attempt that was abandoned at its deadline must not replace the identity that a later one uses.
-      this.#producer ??= producer
+      this.#sequence.producer ??= producer
     }
     return (await this.#router.leaderOf(topic, partition, isAgain)).connection
   }
@@ -267,9 +257,9 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     const { topic, partition, acks } = this.#options
     const { batch: builder } = batch
     if (batch.records === undefined) {
-      batch.sequence = this.#sequence
-      batch.records = builder.finish(codecFor(builder, this.#options), this.#producer, batch.sequence)
-      this.#sequence = (batch.sequence + builder.count) % 2 ** 31
+      batch.sequence = this.#sequence.next
+      batch.records = this.#sequence.stamp(builder, codecFor(builder, this.#options))
+      this.#sequence.advance(builder.count)
     }
     const timeoutMs = brokerTimeoutMs(this.#router.cluster.answerMs)
     const { onDuplicates } = this.#options
@@ -306,7 +296,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     first.isFull = second.isFull = true
     first.deadlineMs = second.deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     this.#batches.splice(0, 1, first, second)
-    this.#sequence = batch.sequence
+    this.#sequence.next = batch.sequence
     this.#renumber()
     batch.resolve({ first: first.answered, count, second: second.answered })
   }
@@ -315,7 +305,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
   #giveUp (batches: readonly OpenBatch[], failure: unknown): void {
     const [first] = batches
     if (first === undefined) return
-    if (first.records !== undefined) this.#sequence = first.sequence
+    if (first.records !== undefined) this.#sequence.next = first.sequence
     const given = new Set(this.#options.stopsAtFailure === true ? this.#batches : batches)
     for (const batch of given) if (!batch.isUnsure) batch.reject(failure)
     this.#batches = this.#batches.filter(batch => batch.isUnsure || !given.has(batch))
@@ -331,10 +321,7 @@ export class PartitionWriter implements BatchLane<BatchBuilder, BatchAnswer> {
     for (const { failure, reject } of unsure) reject(this.#unknown(failure))
     this.#batches = this.#batches.filter(({ isUnsure }) => !isUnsure)
     for (const batch of this.#batches) batch.records = batch.failure = undefined
-    if (this.#producer === undefined || !(isAnew || unsure.length > 0)) return
-    const { producerId, epoch } = this.#producer
-    this.#sequence = 0
-    this.#producer = epoch === epochMax ? undefined : { producerId, epoch: epoch + 1 }
+    if (isAnew || unsure.length > 0) this.#sequence.bumpEpoch()
   }
 
   #unknown (cause: unknown): RingMQError {

@@ -2,7 +2,7 @@
 import type { Admission } from '../producer/admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
-import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import { checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs, retrying } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { Lane, Lanes } from '../producer/accumulator.ts'
@@ -26,6 +26,7 @@ import {
   type TransactionSession
 } from './transaction-session.ts'
 import { produceBatch } from '../cluster/wire.ts'
+import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 
 const allReplicas = -1
 
@@ -205,8 +206,10 @@ export class OpenTransaction implements Transaction {
   async #store (topic: string, partition: number, batch: BatchBuilder): Promise<number> {
     const { sequences } = this.#identity
     const name = `${topic}/${partition}`
-    const sequence = sequences.get(name) ?? 0
-    const records = batch.finish(codecFor(batch, this.#settings), this.#identity, sequence, true)
+    const sequence = sequences.get(name) ?? new ProducerSequence(this.#identity)
+    sequences.set(name, sequence)
+    const baseSequence = sequence.next
+    const records = sequence.stamp(batch, codecFor(batch, this.#settings), true)
     const { answerMs } = this.#router.cluster
     const options = {
       topic,
@@ -223,12 +226,11 @@ export class OpenTransaction implements Transaction {
         return baseOffset
       })
       this.#stored ??= { topic, partition, offset: baseOffset }
-      sequences.set(name, (sequence + batch.count) % 2 ** 31)
+      sequence.advance(batch.count, baseSequence)
       return baseOffset
     } catch (error) {
       this.fail(error)
-      // A batch that was refused took no sequence numbers.
-      if (!(error instanceof BrokerError && !error.canRetry)) this.#hasLostBatch = true
+      if (!isRejected(error)) this.#hasLostBatch = true
       throw error
     }
   }

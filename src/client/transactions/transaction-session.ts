@@ -29,11 +29,12 @@ import { Coordinator } from '../cluster/coordinator.ts'
 import { RingMQError } from '../errors/error.ts'
 import { idsOf, InputDeletedError, type TopicIds, topicsOf } from '../consumer/topic-ids.ts'
 import { unknownMsMax } from '../cluster/topic-router.ts'
+import type { ProducerSequence } from '../producer/producer-sequence.ts'
 
 export interface TransactionIdentity extends ProducerIdentity {
   readonly version: 1 | 2
-  /** The next sequence number of each `TOPIC/PARTITION`. */
-  readonly sequences: Map<string, number>
+  /** By `TOPIC/PARTITION`. */
+  readonly sequences: Map<string, ProducerSequence>
 }
 
 /** Who stores offsets: a member of the group, or somebody else. */
