@@ -126,7 +126,7 @@ const entries = [
   'src/broker/reactor.ts',
   'src/broker/scan-job.ts',
   'src/runtime/offload-entry.ts',
-  'src/cli/bench/load.ts'
+  'src/cli/bench/load-thread.ts'
 ]
 /** Parts of the product that tests drive and the daemon does not: the faults of disks, the clocks of simulations. */
 const testSupport: ReadonlySet<string> = new Set<string>([])

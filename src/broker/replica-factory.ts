@@ -13,7 +13,7 @@ import type { AmnesiaNote, AmnesiaNotes } from '../replica/amnesia-notes.ts'
 import type { ReadThrottle } from '../log/read-throttle.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
 import { peersId, votesId, type ReactorInit } from './actor-specs.ts'
-import type { RaftLimits } from '../raft/raft.ts'
+import type { RaftLimits } from '../raft/options.ts'
 
 /** On their way to one follower of one group. */
 const inflightBytesMax = 8 * 1024 * 1024

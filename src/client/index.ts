@@ -24,7 +24,7 @@ export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
 export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from './reader/reader.ts'
 export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
-export type { ConsumedMessage } from './reader/message-feed.ts'
+export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
 export type { DelayedMessage, DelayedStats, MessageName, OwnName } from './delayed/delayed-message.ts'
 export type {
   Bytes,
@@ -53,7 +53,8 @@ export type {
 } from './tracing/diagnostics.ts'
 export { SendBatchError } from './producer/message-to-send.ts'
 export type { MessageToSend, SentMessage } from './producer/message-to-send.ts'
-export type { GroupMemberName, OffsetToCommit, Producer, Transaction } from './producer/producer.ts'
+export type { Producer } from './producer/producer.ts'
+export type { GroupMemberName, OffsetToCommit, Transaction } from './transactions/transaction.ts'
 export type {
   MessageContent,
   OrderedMessage,
@@ -66,16 +67,13 @@ export type {
   DeadLetterFilter,
   DeadLetters,
   DeadLettersOptions,
-  FailedMessage,
-  FailureInfo,
   HandleOptions
 } from './retries/dead-letters.ts'
-export type { DeadLetter, RetriedMessage } from './retries/failed-message.ts'
+export type { DeadLetter, FailedMessage, FailureInfo, RetriedMessage } from './retries/failed-message.ts'
 export type { RetryingConsumer, RetryingConsumerOptions, RetryingRunOptions } from './retries/retrying-consumer.ts'
 export type { RetryMode, RetryPolicy } from './retries/retry-policy.ts'
-export { TransactionState } from './half/transaction-producer.ts'
+export { type CheckedMessage, TransactionState } from './half/transaction-state.ts'
 export type {
-  CheckedMessage,
   DecidedMessage,
   SendOptions,
   TransactionListener,
@@ -89,6 +87,5 @@ export type { BrokerInfo } from './cluster/cluster.ts'
 export type { GroupMember, GroupOffset, GroupSummary } from './admin/group-admin.ts'
 export type { Isolation } from './reader/isolation.ts'
 export type { SerializerOptions, Serializers } from './producer/serializers.ts'
-export type { NextOffset } from './transactions/transaction-session.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

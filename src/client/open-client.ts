@@ -4,7 +4,7 @@ import { delayedProduce } from '../protocol/apis/delayed-produce.ts'
 import { Admission } from './producer/admission.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
 import { type BeginWork, ConsumerLoop, type ConsumerLoopOptions } from './consumer/consumer-loop.ts'
-import { Runs, type RunSignals } from './runs.ts'
+import { type Handlers, Runs, type RunSignals } from './runs.ts'
 import { DelayedReports } from './delayed/delayed-list.ts'
 import { DelayedMessages } from './delayed/delayed-messages.ts'
 import type { DelayedParts } from './delayed/delayed-producer.ts'
@@ -22,8 +22,6 @@ import { TransactionParts } from './half/transaction-parts.ts'
 import { TransactionalWork } from './transactions/transactional-work.ts'
 import { TransactionRunner } from './transactions/transaction-runner.ts'
 import type { TransactionSessionOptions } from './transactions/transaction-session.ts'
-
-export type Handlers = Pick<Runs, 'draining' | 'track'>
 
 export interface OpenClient {
   readonly router: TopicRouter

@@ -43,6 +43,9 @@ export interface RunOptions {
   readonly pulled?: PulledRun | undefined
 }
 
+/** What a component needs of its client to run a program's handlers. */
+export type Handlers = Pick<Runs, 'draining' | 'track'>
+
 interface Run {
   readonly ended: Promise<void>
   readonly pulled?: PulledRun | undefined

@@ -7,7 +7,6 @@ import type { Disk } from '../disk/disk.ts'
 import type { OnGroup } from './group-writer.ts'
 import type { LogConfig } from './log-config.ts'
 import { LogFiles } from './log-files.ts'
-import type { Log } from './log.ts'
 import { finishRestart } from './log-restart.ts'
 import { StateSnapshots } from './state-snapshots.ts'
 import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
@@ -32,18 +31,6 @@ export interface LogOptions {
   /** Where scans of whole segments run; by default here, piece by piece. */
   readonly scan?: Scan
 }
-
-export type OpenedLog =
-  {
-    readonly state: 'ready'
-    readonly log: Log
-    /** It was not written under `always` all the time: a loss of power may have taken what was acknowledged. */
-    readonly relaxed: boolean
-    readonly scannedBytes: number
-    readonly cutBytes: number
-  } |
-  /** Must not be served: see {@link LogDamage}. */
-  { readonly state: 'damaged', readonly damage: LogDamage }
 
 /** @throws on failing I/O; damage is not an error but an answer */
 export async function openFiles (

@@ -29,7 +29,7 @@ import {
   type LogMessage,
   type LogRefusal
 } from './log-message.ts'
-import { type LogOptions, type OpenedLog, openFiles } from './log-opening.ts'
+import { type LogOptions, openFiles } from './log-opening.ts'
 import type { LogRestart } from './log-restart.ts'
 import { LogStart } from './log-start.ts'
 import { segmentSpanMax } from './offset-index.ts'
@@ -37,12 +37,25 @@ import type { LogReplay } from './replay.ts'
 import { ReadableLog } from './readable-log.ts'
 import { isDue, Retention, type RetentionMoment } from './retention.ts'
 import { Segment } from './segment.ts'
+import type { LogDamage } from './recovery.ts'
 
 export { defaultLogConfig, type FlushMode, type LogConfig } from './log-config.ts'
 export type { LogEvent, LogMessage, LogRefusal } from './log-message.ts'
-export type { LogOptions, OpenedLog } from './log-opening.ts'
+export type { LogOptions } from './log-opening.ts'
 export type { ReadPlan } from './read-plan.ts'
 export type { LogReplay } from './replay.ts'
+
+export type OpenedLog =
+  {
+    readonly state: 'ready'
+    readonly log: Log
+    /** It was not written under `always` all the time: a loss of power may have taken what was acknowledged. */
+    readonly relaxed: boolean
+    readonly scannedBytes: number
+    readonly cutBytes: number
+  } |
+  /** Must not be served: see {@link LogDamage}. */
+  { readonly state: 'damaged', readonly damage: LogDamage }
 
 /** With less room than this a full disk counts as still full. */
 const spaceBytesMin = 4 << 20

@@ -4,10 +4,16 @@
  * for a lease that a slow client holds.
  */
 import { assert } from '../base/assert.ts'
-import type { ReadLease } from './segment-reader.ts'
 
 const classBytesMin = 16384
 const smallBytes = 16384
+
+/** Bytes lent to one reader. Whoever got it gives it back exactly once, after the last use. */
+export interface ReadLease {
+  /** Whole batches; the first holds the plan's offset. Valid until `release`. */
+  readonly bytes: Uint8Array
+  release(): void
+}
 
 export interface ReadBuffer {
   readonly bytes: Uint8Array<ArrayBuffer>

@@ -16,27 +16,14 @@ import { assert } from '../base/assert.ts'
 import { batchHeaderBytes } from '../record/record-batch.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'
 import { readWhole } from '../disk/checked-file.ts'
-import type { ReadPlan } from './log.ts'
+import type { ReadPlan } from './read-plan.ts'
 import { readAborted } from './aborted-files.ts'
 import type { AbortedRanges } from './aborted-ranges.ts'
 import { OffsetIndex, segmentSpanMax } from './offset-index.ts'
-import { ReadBuffers } from './read-buffers.ts'
-import { type Paced, ReadPace } from './read-pace.ts'
-import { fillerLease, Reading, slackBytes } from './segment-reading.ts'
+import { ReadBuffers, type ReadLease } from './read-buffers.ts'
+import { ReadPace } from './read-pace.ts'
+import { fillerLease, type OpenFile, type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from './segment.ts'
-
-/** Bytes lent to one reader. Whoever got it gives it back exactly once, after the last use. */
-export interface ReadLease {
-  /** Whole batches; the first holds the plan's offset. Valid until `release`. */
-  readonly bytes: Uint8Array
-  release(): void
-}
-
-/**
- * `lease` is undefined when nothing fits: no whole batch within `maxBytes`, or nothing there.
- * `position`: where its first byte stands in the plan's file, for who reads everything.
- */
-export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
 
 const hintsPerFile = 8
 /** Of one call of {@link SegmentReader.readPieces}, in the pool. */
@@ -54,27 +41,6 @@ const abortedMax = 1000
 export interface Piece {
   readonly position: number
   readonly bytes: number
-}
-
-export interface OpenFile extends Paced {
-  readonly key: string
-  readonly fileId: number
-  readonly file: DiskFile
-  /** Of a closed segment, loaded when a plan needs it; and the plan's version and bytes: with others the file was cut since, and written anew. */
-  index: OffsetIndex | undefined
-  indexVersion: number
-  indexedBytes: number
-  /** What was aborted in a closed segment, loaded when a plan leaves it to its file; and the plan's version. */
-  aborted: AbortedRanges | undefined
-  abortedVersion: number
-  /** Reads, and opens whose read comes next: the descriptor stays theirs, in the cache or out of it. */
-  users: number
-  /** Counts up with each use of any file: the lowest is the one to close. */
-  lastUse: number
-  /** Where reads ended, as (offset, position) pairs: sequential readers go on exactly there. */
-  readonly hints: Float64Array
-  nextHint: number
-  closing: boolean
 }
 
 export interface SegmentReaderOptions {

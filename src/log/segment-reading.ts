@@ -1,4 +1,5 @@
 /** One read of a {@link SegmentReader}: finds the whole batches that a plan asks for in a file that is open. */
+import type { DiskFile } from '../disk/disk.ts'
 import { fillerBatch } from '../record/hidden-batch.ts'
 import {
   baseOffsetOf,
@@ -11,10 +12,11 @@ import {
   nextOffsetOf
 } from '../record/record-batch.ts'
 import { AbortedBatches } from './aborted-range.ts'
-import type { ReadBuffer, ReadBuffers } from './read-buffers.ts'
-import type { ReadPace } from './read-pace.ts'
+import type { ReadBuffer, ReadBuffers, ReadLease } from './read-buffers.ts'
+import type { Paced, ReadPace } from './read-pace.ts'
 import type { ReadPlan } from './read-plan.ts'
-import type { OpenFile, ReadDone, ReadLease, SegmentReader } from './segment-reader.ts'
+import type { OffsetIndex } from './offset-index.ts'
+import type { AbortedRanges } from './aborted-ranges.ts'
 
 /** Read beyond `maxBytes`, because the position may lie an index interval before the wanted batch. */
 export const slackBytes = 16384
@@ -23,9 +25,41 @@ const hereBytesMax = (1 << 20) + 5 * slackBytes
 /** A read that has passed over so many bytes of hidden batches ends with a filler. */
 const hiddenBytesMax = 4 << 20
 
+/**
+ * `lease` is undefined when nothing fits: no whole batch within `maxBytes`, or nothing there.
+ * `position`: where its first byte stands in the plan's file, for who reads everything.
+ */
+export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
+
+export interface OpenFile extends Paced {
+  readonly key: string
+  readonly fileId: number
+  readonly file: DiskFile
+  /** Of a closed segment, loaded when a plan needs it; and the plan's version and bytes: with others the file was cut since, and written anew. */
+  index: OffsetIndex | undefined
+  indexVersion: number
+  indexedBytes: number
+  /** What was aborted in a closed segment, loaded when a plan leaves it to its file; and the plan's version. */
+  aborted: AbortedRanges | undefined
+  abortedVersion: number
+  /** Reads, and opens whose read comes next: the descriptor stays theirs, in the cache or out of it. */
+  users: number
+  /** Counts up with each use of any file: the lowest is the one to close. */
+  lastUse: number
+  /** Where reads ended, as (offset, position) pairs: sequential readers go on exactly there. */
+  readonly hints: Float64Array
+  nextHint: number
+  closing: boolean
+}
+
+/** The part of the {@link SegmentReader} that a read reports its end to. */
+interface Reader {
+  finished(open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void
+}
+
 /** One read under way: usually one piece, more when the wanted batch lies further on or is larger than asked for. */
 export class Reading {
-  readonly #reader: SegmentReader
+  readonly #reader: Reader
   readonly #buffers: ReadBuffers
   readonly #pace: ReadPace
   readonly #open: OpenFile
@@ -49,7 +83,7 @@ export class Reading {
   #hiddenTerm = 0
 
   constructor (
-    reader: SegmentReader,
+    reader: Reader,
     buffers: ReadBuffers,
     pace: ReadPace,
     open: OpenFile,

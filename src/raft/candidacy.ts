@@ -6,7 +6,7 @@
 import type { MemberId, Term } from '../base/domain/ids.ts'
 import { type Configuration, hasQuorum, isVoter, membersOf } from './configuration.ts'
 import type { PreVoted, Voted } from './messages.ts'
-import type { Raft } from './raft.ts'
+import type { Member } from './member.ts'
 
 /** Each election that somebody's vote was missing from in the end makes the next one wait twice as long, up to eight times. */
 const undecidedMax = 3
@@ -14,7 +14,7 @@ const undecidedMax = 3
 const roundMax = 65535
 
 export class Candidacy {
-  readonly #raft: Raft
+  readonly #raft: Member
   readonly #preVotes = new Tally()
   /** Of the question whether it could win. A promise that comes when it was asked again is of a time when the voter may have heard no leader. */
   #round = 0
@@ -25,7 +25,7 @@ export class Candidacy {
   /** Elections in a row that its timeout ended before all votes were there. */
   #undecided = 0
 
-  constructor (raft: Raft) {
+  constructor (raft: Member) {
     this.#raft = raft
   }
 

@@ -9,13 +9,13 @@
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
 import type { AppendEntries, Heartbeat, ResetLog } from './messages.ts'
-import type { Raft } from './raft.ts'
+import type { Member } from './member.ts'
 import { nobody } from './configuration.ts'
 
 const none = -1 as Offset
 
 export class Follower {
-  readonly #raft: Raft
+  readonly #raft: Member
   /** Exclusive; {@link none} before the first message of this term's leader that fits. */
   #verified = none
   #acknowledged = none
@@ -29,7 +29,7 @@ export class Follower {
   /** A member that had forgotten what it held holds all of it again once it has this on disk; {@link none}: not known yet. */
   #recoveredAt = none
 
-  constructor (raft: Raft) {
+  constructor (raft: Member) {
     this.#raft = raft
   }
 

@@ -15,10 +15,10 @@
  *
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
-import type { MemberId } from '../base/domain/ids.ts'
+import type { MemberId, Offset } from '../base/domain/ids.ts'
 import { type Configuration, isJoint, nobody } from './configuration.ts'
-import type { Leader } from './leader.ts'
-import type { Raft } from './raft.ts'
+import type { Member } from './member.ts'
+import type { Progress } from './progress.ts'
 
 export interface Target {
   readonly voters: readonly MemberId[]
@@ -29,12 +29,24 @@ export interface Target {
   readonly settled?: boolean
 }
 
+/** What a change of membership needs of the leader. */
+interface Leadership {
+  readonly termStart: Offset
+  readonly transferee: MemberId
+  readonly hasCommitted: boolean
+  readonly progress: ReadonlyMap<MemberId, Progress>
+  isCaughtUp(member: MemberId): boolean
+  configured(): void
+  replicate(): void
+  stepAside(): void
+}
+
 export class Membership {
-  readonly #raft: Raft
-  readonly #leader: Leader
+  readonly #raft: Member
+  readonly #leader: Leadership
   #target: Target | undefined
 
-  constructor (raft: Raft, leader: Leader) {
+  constructor (raft: Member, leader: Leadership) {
     this.#raft = raft
     this.#leader = leader
   }

@@ -12,7 +12,7 @@
  */
 import type { MemberId, Offset } from '../base/domain/ids.ts'
 import { Inflights } from './inflights.ts'
-import type { RaftLimits } from './raft.ts'
+import type { RaftLimits } from './options.ts'
 
 export class Progress {
   readonly member: MemberId

@@ -25,18 +25,15 @@ import { Amnesia } from './amnesia.ts'
 import { HardState } from './hard-state.ts'
 import { Leader } from './leader.ts'
 import { isLonger } from './log-end.ts'
+import type { Member, Role } from './member.ts'
 import type { Heartbeat, PreVote, PreVoted, RaftMessage, Vote, Voted } from './messages.ts'
 import type { RaftLimits, RaftOptions, RaftTiming } from './options.ts'
 import type { RaftLog, RaftPort } from './ports.ts'
 
-export type { RaftLimits, RaftOptions, RaftTiming } from './options.ts'
-
 /** After so many election timeouts in a row without a leader also who has a full disk stands for election: others with room had their chance. */
 const fullTimeouts = 3
 
-export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
-
-export class Raft {
+export class Raft implements Member {
   readonly self: MemberId
   readonly log: RaftLog
   readonly port: RaftPort

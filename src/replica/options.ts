@@ -2,7 +2,7 @@
 import type { ActorId, RaftGroupKey, MemberId } from '../base/domain/ids.ts'
 import type { Chance } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
-import type { RaftLimits, RaftTiming } from '../raft/raft.ts'
+import type { RaftLimits, RaftTiming } from '../raft/options.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
 import type { ReadEntries } from './entries.ts'

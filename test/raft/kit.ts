@@ -5,7 +5,8 @@ import { type Configuration, nobody, votersOnly } from '../../src/raft/configura
 import { type ConfigurationEntry, Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import type { LogSnapshot, RaftPort } from '../../src/raft/ports.ts'
-import { Raft, type RaftLimits, type RaftTiming } from '../../src/raft/raft.ts'
+import { Raft } from '../../src/raft/raft.ts'
+import type { RaftLimits, RaftTiming } from '../../src/raft/options.ts'
 import { type Batch, type BatchKind, batchOf, makeBatch, MemoryLog } from './memory-log.ts'
 
 /** The classes under test: planted bugs come with others. */

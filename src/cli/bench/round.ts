@@ -19,7 +19,8 @@ import { commandLine } from '../command-line.ts'
 import { Beanstalk } from './beanstalk.ts'
 import { brokersCpu } from './broker-cpu.ts'
 import { Counted, sharedCounts, stopThreads } from './counts.ts'
-import type { Cut, Load, ThreadLoad } from './load.ts'
+import type { Load, ThreadLoad } from './load.ts'
+import type { Cut } from './load-thread.ts'
 import type { BenchOptions } from './options.ts'
 
 export interface Measured {
@@ -183,7 +184,7 @@ async function withThreads<T> (
   const offload = new Offload({ threadsMax: threads, queueMax: threads })
   const ended = new AbortController()
   const loads = Promise.all(Array.from({ length: threads }, async (_, thread) => {
-    const url = new URL(`./load${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+    const url = new URL(`./load-thread${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
     const cut = await offload.run(url, 'runLoad', { ...load, thread, counts } satisfies ThreadLoad) as Cut | undefined
     if (cut !== undefined) throw failureOf(cut, timeoutMs)
   }))

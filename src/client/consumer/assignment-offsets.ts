@@ -2,7 +2,7 @@
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { Generation, GroupMember } from './group-member.ts'
 import { outlastOutage } from './failure-policy.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { NextOffset } from './consumed-message.ts'
 
 export interface AssignmentOffsetsOptions {
   /** false: the program commits. */

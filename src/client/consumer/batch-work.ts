@@ -3,10 +3,10 @@ import { unlessAborted } from '../arguments.ts'
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
 import { partitionName } from './finished-offsets.ts'
 import { isGenerationError } from './group-member.ts'
-import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import type { Portion } from '../reader/message-feed.ts'
+import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
 import type { PortionSize } from './batch-size.ts'
 import { notDone } from './pull.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
 
 /** What `consumer.run` tells the work. */
 export interface PortionContext extends WorkContext {

@@ -29,7 +29,7 @@ import type { RunSignals } from '../runs.ts'
 import { untilAborted } from '../timers.ts'
 import { idOf, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { NextOffset } from './consumed-message.ts'
 
 export interface ConsumerLoopOptions extends GroupMemberOptions, PatienceOptions {
   readonly isolation: Isolation

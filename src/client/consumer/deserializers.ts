@@ -2,7 +2,7 @@
 import { types } from 'node:util'
 import { optionsProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from './consumed-message.ts'
 
 /**
  * Functions that turn the bytes of keys and values into anything else. They are synchronous, and not called for null.

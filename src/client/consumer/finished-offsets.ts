@@ -10,7 +10,7 @@
  * A list that is lost, cut short or ignored, as by other clients, only makes messages come again.
  */
 import type { AssignedPartition } from './assignment.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { NextOffset } from './consumed-message.ts'
 
 /** `end` is exclusive. */
 interface Range {

@@ -28,31 +28,21 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { Coordinator, coordinatorOf } from '../cluster/coordinator.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
-import { GroupSession, type Watched } from './group-session.ts'
+import { GroupSession, type MemberName, type SessionOptions, type Watched } from './group-session.ts'
 import { assignRanges } from './range-assignor.ts'
 import { untilAborted } from '../timers.ts'
 import { deletedTopics, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
 import { traceCommit } from '../tracing/tracing.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { NextOffset } from './consumed-message.ts'
 
-export interface GroupMemberOptions {
+export interface GroupMemberOptions extends SessionOptions {
   readonly group: string
   readonly topics: readonly string[]
   /** Who joins with the same one takes this member's place at once; null: nobody does. */
   readonly instanceId: string | null
-  /** Without a heartbeat for so long the member counts as dead. */
-  readonly sessionMs: number
-  /** How long the others wait for it when a new generation begins. */
-  readonly rebalanceMs: number
-  /** Told when the member loses its session. It never throws. */
-  readonly onError: (error: unknown) => void
 }
 
-export interface Generation {
-  readonly group: string
-  readonly memberId: string
-  readonly instanceId: string | undefined
-  readonly generation: number
+export interface Generation extends MemberName {
   readonly topics: readonly AssignedTopic[]
   /** Of these topics when the generation began: all its offsets belong to them. */
   readonly topicIds: TopicIds

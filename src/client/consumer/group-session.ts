@@ -5,7 +5,6 @@ import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
 import { RingMQError } from '../errors/error.ts'
-import type { Generation, GroupMemberOptions } from './group-member.ts'
 import { sleep } from '../timers.ts'
 
 /** The topics that the leader of a group has divided. It joins again when they get more partitions. */
@@ -14,8 +13,21 @@ export interface Watched {
   readonly partitionCount: number
 }
 
-type MemberName = Pick<Generation, 'group' | 'memberId' | 'instanceId' | 'generation'>
-type SessionOptions = Pick<GroupMemberOptions, 'sessionMs' | 'rebalanceMs' | 'onError'>
+export interface MemberName {
+  readonly group: string
+  readonly memberId: string
+  readonly instanceId: string | undefined
+  readonly generation: number
+}
+
+export interface SessionOptions {
+  /** Without a heartbeat for so long the member counts as dead. */
+  readonly sessionMs: number
+  /** How long the others wait for it when a new generation begins. */
+  readonly rebalanceMs: number
+  /** Told when the member loses its session. It never throws. */
+  readonly onError: (error: unknown) => void
+}
 
 const heartbeatsASession = 10
 /** Only the response to a heartbeat tells of a rebalance, so a long session must not make them rare. */

@@ -8,7 +8,8 @@
  */
 import type { Reading, ReadingWork } from './consumer-loop.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
-import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import type { Portion } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import type { Offer, Pull } from './pull.ts'
 

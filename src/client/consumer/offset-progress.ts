@@ -7,7 +7,8 @@
  * ```
  */
 import type { Reading } from './consumer-loop.ts'
-import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import type { Portion } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from './consumed-message.ts'
 import { sleep } from '../timers.ts'
 
 export interface TrackedMessage {

@@ -6,7 +6,8 @@
  * ```
  */
 import type { Reading, ReadingWork, WorkContext } from './consumer-loop.ts'
-import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import type { Portion } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import { FinalFailure, Patience, type PatienceOptions } from './failure-policy.ts'
 import { untilAborted } from '../timers.ts'

@@ -1,7 +1,7 @@
 /** What a program has asked of a consumer's partitions with `pause`, `resume` and `seek`. It outlasts rebalances. */
 import type { AssignedPartition } from './assignment.ts'
 import { partitionName } from './finished-offsets.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { NextOffset } from './consumed-message.ts'
 
 export class PartitionControl {
   /** Whether it is paused, by `TOPIC/PARTITION`, `TOPIC/`, or the empty text for all. The longest key decides. */

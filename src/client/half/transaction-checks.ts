@@ -21,11 +21,10 @@ import { retryDelayMs } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { messageOf } from '../reader/message-feed.ts'
 import { messageIdPrefix } from '../delayed/message-id.ts'
-import type { Handlers } from '../open-client.ts'
+import type { Handlers } from '../runs.ts'
 import { askOwn } from '../cluster/extension-apis.ts'
 import { messagesIn } from '../reader/topic-reader.ts'
-import type { Decision } from './transaction-parts.ts'
-import type { CheckedMessage, TransactionState } from './transaction-producer.ts'
+import type { CheckedMessage, Decision, TransactionState } from './transaction-state.ts'
 
 export interface CheckOptions {
   readonly group: string

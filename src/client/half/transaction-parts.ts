@@ -6,12 +6,11 @@ import type { DelayedMessage } from '../delayed/delayed-message.ts'
 import type { DelayedMessages } from '../delayed/delayed-messages.ts'
 import { DelayedWriter } from '../delayed/delayed-writer.ts'
 import { parseMessageId } from '../delayed/message-id.ts'
-import type { Handlers } from '../open-client.ts'
+import type { Handlers } from '../runs.ts'
 import { runOutsideSpans } from '../tracing/spans.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { type CheckOptions, TransactionChecks } from './transaction-checks.ts'
-
-export type Decision = 'commit' | 'rollback'
+import type { Decision } from './transaction-state.ts'
 
 export class TransactionParts {
   readonly handlers: Handlers

@@ -24,32 +24,11 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { parseMessageId } from '../delayed/message-id.ts'
 import { messageToSendProblem, produceFields } from '../producer/message-to-send.ts'
 import type { CheckOptions } from './transaction-checks.ts'
-import type { Decision, TransactionParts } from './transaction-parts.ts'
-
-/** What became of a transaction. */
-export const TransactionState = {
-  Commit: 'commit',
-  Rollback: 'rollback',
-  /** It may still be running, or nobody can say now: the group is asked later. */
-  Unknown: 'unknown'
-} as const
-export type TransactionState = typeof TransactionState[keyof typeof TransactionState]
+import type { TransactionParts } from './transaction-parts.ts'
+import { type CheckedMessage, type Decision, TransactionState } from './transaction-state.ts'
 
 /** What became of a half message. */
 export type DecidedMessage = Pick<DelayedMessage, 'id' | 'topic' | 'partition' | 'state' | 'deliveredOffset'>
-
-/** A half message whose decision is late, as the producers of its group get it to say what became of its transaction. */
-export interface CheckedMessage {
-  readonly topic: string
-  readonly partition: number
-  readonly key: Uint8Array | null
-  readonly value: Uint8Array | null
-  readonly headers: Readonly<Record<string, Uint8Array | null>>
-  /** All values of the headers that are repeated, if there are any; `headers` has the last of each. */
-  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Uint8Array | null>>>
-  /** How often the group was asked, this time included. */
-  readonly checks: number
-}
 
 /** The part of the program that runs transactions, and knows what became of them. */
 export interface TransactionListener {

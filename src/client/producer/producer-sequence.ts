@@ -6,7 +6,7 @@
  * |---|---|
  * | stored | goes on behind its sequence numbers |
  * | response lost | retries it with the same numbers |
- * | rejected ({@link isRejected}) | gives its numbers to the next batch |
+ * | rejected | gives its numbers to the next batch |
  * | producer unknown ({@link isForgotten}) | restarts at 0 with another epoch or producer id |
  * | still unknown at the deadline | the same, because its numbers may be taken |
  */

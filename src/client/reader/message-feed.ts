@@ -4,23 +4,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { ReceivedMessage } from './fetched-messages.ts'
 import { FinishedOffsets } from '../consumer/finished-offsets.ts'
 import { type FetcherOptions, PartitionFetcher, type PartitionStart, type Source } from './partition-fetcher.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
-
-/** A message, as consumers and readers get it. Without deserializers, keys and values are bytes: `String(value)` makes text. */
-export interface ConsumedMessage<Key = Buffer, Value = Buffer> {
-  readonly topic: string
-  readonly partition: number
-  /** Its position in the partition. */
-  readonly offset: number
-  /** When it was sent, in milliseconds since 1970. */
-  readonly timestamp: number
-  readonly key: Key | null
-  readonly value: Value | null
-  /** The last value of each header. */
-  readonly headers: Readonly<Record<string, Buffer | null>>
-  /** All values, in their order, of the headers that occur more than once. It is left out if there are none. */
-  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Buffer | null>>>
-}
+import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 
 export interface Portion {
   readonly messages: readonly ConsumedMessage[]

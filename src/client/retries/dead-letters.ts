@@ -1,18 +1,10 @@
 /** The messages of a topic that a group has given up: this is what programs use; the modules that do the work are loaded by the first call. */
-import {
-  type CallOptions,
-  messageProblem,
-  type Moment,
-  optionsProblem,
-  type ProduceMessage,
-  topicProblem
-} from '../arguments.ts'
+import { type CallOptions, messageProblem, optionsProblem, topicProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
 import type { OpenClient } from '../open-client.ts'
-import type { Transaction } from '../producer/producer.ts'
+import type { Transaction } from '../transactions/transaction.ts'
 import type { Choice, DeadLetterBox } from './dead-letter-box.ts'
-import type { DeadLetter } from './failed-message.ts'
+import type { DeadLetter, FailedMessage, FailureInfo } from './failed-message.ts'
 import type { FailureHandler } from './failure-handler.ts'
 import { checkedPolicy, type CheckedPolicy, type RetryPolicy } from './retry-policy.ts'
 
@@ -38,23 +30,6 @@ export interface DeadLetterFilter {
 
 /** Which dead letters a call is about. All must be asked for as such: a filter whose value is undefined by mistake is refused. */
 export type DeadLetterChoice = DeadLetterFilter | { readonly all: true }
-
-/** A message that a consumer of any kind has read. */
-export interface FailedMessage extends ProduceMessage {
-  readonly partition: number
-  readonly offset: number | bigint
-  /** Milliseconds since 1970. */
-  readonly timestamp?: number | undefined
-  /** As this SDK's consumers give them. */
-  readonly repeatedHeaders?: ConsumedMessage['repeatedHeaders']
-}
-
-/** Why and when a message failed. */
-export interface FailureInfo {
-  readonly errorMessage: string
-  /** Now by default. */
-  readonly failureTime?: Moment | undefined
-}
 
 /** Options of `deadLetters.handleFailedMessage`. */
 export interface HandleOptions {

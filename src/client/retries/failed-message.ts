@@ -12,12 +12,29 @@
  *
  * Only what is read from these two topics is believed to have such headers: a copy of a dead letter that somebody sends to `orders` begins anew.
  */
-import type { RawMessage } from '../arguments.ts'
+import type { Moment, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
 import { errorText } from '../errors/error-text.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
+
+/** A message that a consumer of any kind has read. */
+export interface FailedMessage extends ProduceMessage {
+  readonly partition: number
+  readonly offset: number | bigint
+  /** Milliseconds since 1970. */
+  readonly timestamp?: number | undefined
+  /** As this SDK's consumers give them. */
+  readonly repeatedHeaders?: ConsumedMessage['repeatedHeaders']
+}
+
+/** Why and when a message failed. */
+export interface FailureInfo {
+  readonly errorMessage: string
+  /** Now by default. */
+  readonly failureTime?: Moment | undefined
+}
 
 /** A message as it was first sent, also when it is tried again. */
 export interface RetriedMessage<Key = Buffer, Value = Buffer> extends ConsumedMessage<Key, Value> {

@@ -5,9 +5,17 @@ import { invalidArgument } from '../errors/error.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
 import type { MessageWriter } from '../producer/message-writer.ts'
 import type { OpenClient } from '../open-client.ts'
-import type { Transaction } from '../producer/producer.ts'
-import type { FailedMessage, FailureInfo } from './dead-letters.ts'
-import { deliverAtHeader, type Failure, messageOf, originalOf, type RetriedMessage, tellOf } from './failed-message.ts'
+import type { Transaction } from '../transactions/transaction.ts'
+import {
+  deliverAtHeader,
+  type FailedMessage,
+  type Failure,
+  type FailureInfo,
+  messageOf,
+  originalOf,
+  type RetriedMessage,
+  tellOf
+} from './failed-message.ts'
 import type { RetryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 import { failureSettings, makeRoomFor, openRetryTopics } from './retry-topics.ts'

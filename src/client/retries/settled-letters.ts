@@ -6,7 +6,7 @@
  *  orders.billing.dlq, partition 0:   17 letter | 18 letter | 20 letter | 21 letter | 23 note "17-18,21"
  * ```
  */
-import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 
 /** A note has it, with what became of the letters as its value. */
 export const noteHeader = 'ringmq-dlq-settled'

@@ -13,8 +13,7 @@
 import type { Reading } from '../consumer/consumer-loop.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { Generation } from '../consumer/group-member.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 
 const startsMax = 3
 const startsPrefix = 'starts='

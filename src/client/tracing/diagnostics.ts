@@ -4,8 +4,7 @@
  */
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { MessageToSend, SentMessage } from '../producer/message-to-send.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
+import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 
 /** `ringmq:send`: a call that sends messages, until they are stored or have failed. */
 export interface SendEvent {

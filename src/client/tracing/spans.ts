@@ -9,9 +9,8 @@ import { loadPackage } from '../../base/load-package.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 import type { RawMessage } from '../arguments.ts'
 import { RingMQError } from '../errors/error.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 import type { SentMessage } from '../producer/message-to-send.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
 
 /** The client that a span belongs to. */
 export interface SpanClient {

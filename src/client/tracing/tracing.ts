@@ -1,10 +1,9 @@
 /** Tells of what the SDK does: on diagnostics channels, and as OpenTelemetry spans. While nobody wants to know, work runs as it is. */
 import type { RawMessage } from '../arguments.ts'
 import { committing, processing, sending } from './diagnostics.ts'
-import type { ConsumedMessage } from '../reader/message-feed.ts'
+import type { ConsumedMessage, NextOffset } from '../consumer/consumed-message.ts'
 import type { MessageToSend } from '../producer/message-to-send.ts'
 import { commitInSpan, hasTracer, processInSpan, sendInSpan, type SpanClient } from './spans.ts'
-import type { NextOffset } from '../transactions/transaction-session.ts'
 
 /** Whether somebody wants to know of messages that are sent: then {@link traceSend} sends them. */
 export const tracesSends = (): boolean => sending.hasSubscribers || hasTracer()

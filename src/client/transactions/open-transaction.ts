@@ -13,18 +13,14 @@ import {
   type SentMessage
 } from '../producer/message-to-send.ts'
 import { MessageWriter } from '../producer/message-writer.ts'
-import type { GroupMemberName, OffsetToCommit, Transaction } from '../producer/producer.ts'
+import type { GroupMemberName, OffsetToCommit, Transaction } from './transaction.ts'
 import type { BatchSettings } from '../producer/producer-options.ts'
 import { type AnySerializers, serialized } from '../producer/serializers.ts'
 import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceCommit } from '../tracing/tracing.ts'
-import {
-  type NextOffset,
-  produceVersion,
-  type TransactionIdentity,
-  type TransactionSession
-} from './transaction-session.ts'
+import { produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
+import type { NextOffset } from '../consumer/consumed-message.ts'
 import { produceBatch } from '../cluster/wire.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 

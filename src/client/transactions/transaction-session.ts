@@ -30,6 +30,7 @@ import { RingMQError } from '../errors/error.ts'
 import { idsOf, InputDeletedError, type TopicIds, topicsOf } from '../consumer/topic-ids.ts'
 import { unknownMsMax } from '../cluster/topic-router.ts'
 import type { ProducerSequence } from '../producer/producer-sequence.ts'
+import type { NextOffset } from '../consumer/consumed-message.ts'
 
 export interface TransactionIdentity extends ProducerIdentity {
   readonly version: 1 | 2
@@ -45,16 +46,6 @@ export interface OffsetsOwner {
   readonly instanceId?: string | undefined
   /** The topics that a consumer of this SDK has read. */
   readonly topicIds?: TopicIds | undefined
-}
-
-/** Where a consumer group goes on with a partition. */
-export interface NextOffset {
-  readonly topic: string
-  readonly partition: number
-  /** The first one that is still to be read. */
-  readonly offset: number
-  /** A note of the group's consumers about it. */
-  readonly metadata?: string | undefined
 }
 
 export interface TransactionSessionOptions {

@@ -2,10 +2,11 @@
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/group-member.ts'
-import type { ConsumedMessage, Portion } from '../reader/message-feed.ts'
+import type { Portion } from '../reader/message-feed.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { PassingFailure } from '../consumer/failure-policy.ts'
 import type { PortionSize } from '../consumer/batch-size.ts'
-import type { Transaction } from '../producer/producer.ts'
+import type { Transaction } from './transaction.ts'
 import type { TransactionRunner } from './transaction-runner.ts'
 
 /** The work of `transactionalConsumer.run`: the transaction is committed when it resolves. */

@@ -4,9 +4,9 @@ import { AssignmentOffsets } from '../../../src/client/consumer/assignment-offse
 import { EventLoopTurns } from '../../../src/client/consumer/event-loop-turns.ts'
 import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
 import type { Generation, GroupMember } from '../../../src/client/consumer/group-member.ts'
-import type { ConsumedMessage, MessageFeed } from '../../../src/client/reader/message-feed.ts'
+import type { MessageFeed } from '../../../src/client/reader/message-feed.ts'
+import type { ConsumedMessage, NextOffset } from '../../../src/client/consumer/consumed-message.ts'
 import { OrderedWork } from '../../../src/client/consumer/ordered-work.ts'
-import type { NextOffset } from '../../../src/client/transactions/transaction-session.ts'
 import fc from '../../properties.ts'
 
 const turns = async (count: number): Promise<void> => {

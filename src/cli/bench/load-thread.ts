@@ -1,0 +1,35 @@
+/** What a thread of `ringmq bench` runs: its share of a load, until it is told to stop. Loaded by the thread itself. */
+import { ConnectionError } from '../../client/errors/connection-error.ts'
+import { ThreadCounts } from './counts.ts'
+import type { ThreadLoad } from './load.ts'
+
+/** A connection that failed. Plain data: an error loses its class between threads. */
+export interface Cut {
+  readonly address: string
+  readonly code: string
+}
+
+/** @returns undefined when it was told to stop */
+export async function runLoad (load: ThreadLoad): Promise<Cut | undefined> {
+  try {
+    await runWork(load)
+    return undefined
+  } catch (error) {
+    if (error instanceof ConnectionError) return { address: error.address, code: error.code }
+    throw error
+  }
+}
+
+async function runWork (load: ThreadLoad): Promise<void> {
+  const counts = new ThreadCounts(load.counts, load.thread)
+  switch (load.work) {
+    case 'produce':
+      return await (await import('./produce-load.ts')).produce(load, counts)
+    case 'consume':
+      return await (await import('./consume-load.ts')).consume(load, counts)
+    case 'latency':
+      return await (await import('./latency-load.ts')).measureLatency(load, counts)
+    case 'jobs':
+      return await (await import('./jobs-load.ts')).doJobs(load, counts)
+  }
+}

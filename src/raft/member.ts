@@ -1,0 +1,24 @@
+/** The state and actions of a member that its roles share. {@link Raft} implements and documents them. */
+import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { RaftMessage } from './messages.ts'
+import type { RaftOptions } from './options.ts'
+
+export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
+
+export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'configurations' | 'timing' | 'limits'> {
+  readonly role: Role
+  readonly term: Term
+  readonly leader: MemberId
+  /** A leader compares itself with this to learn whether it still leads. */
+  readonly leading: object | undefined
+  readonly highWatermark: Offset
+  readonly isOnlyVoter: boolean
+  readonly amnesia: boolean
+  send(message: RaftMessage): void
+  becomeFollower(term: Term, leader: MemberId): void
+  wake(): void
+  sleep(): void
+  advanceHighWatermark(end: Offset): void
+  caughtUp(): void
+  isDown(member: MemberId): boolean
+}
