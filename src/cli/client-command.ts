@@ -28,3 +28,24 @@ export function addClientCommand<Flags extends ClientFlags> (
       )
     })
 }
+
+/**
+ * Adds a group of client commands.
+ * @param load  imports their module, which happens only when one of them runs
+ * @returns a function like {@link addClientCommand}, whose `select` picks the command's function from that module
+ */
+export function addClientGroup<Module> (
+  program: Command,
+  groupName: string,
+  description: string,
+  load: () => Promise<Module>
+) {
+  const group = program.command(groupName).description(description)
+  return <Flags extends ClientFlags>(
+    name: string,
+    about: string,
+    lines: readonly string[],
+    select: (module: Module) => ClientRun<Flags>
+  ): Command =>
+    addClientCommand<Flags>(group, name, about, lines, async (...given) => await select(await load())(...given))
+}

@@ -25,3 +25,15 @@ export function onStopSignal (stop: (exitCode: number) => void): () => void {
     process.off('SIGINT', listener).off('SIGTERM', listener)
   }
 }
+
+/** Turns the first stop signal into an aborted `signal`, until `release` is called. */
+export class StopSignal {
+  readonly #controller = new AbortController()
+  readonly signal = this.#controller.signal
+  /** The exit code for the signal, once it has arrived. */
+  code: number | undefined
+  readonly release = onStopSignal(code => {
+    this.code = code
+    this.#controller.abort()
+  })
+}

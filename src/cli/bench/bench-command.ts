@@ -8,7 +8,7 @@ import { parseBroker, type Session } from '../client-session.ts'
 import { CliError } from '../failure.ts'
 import { printJson } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
-import { onStopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../stop-signal.ts'
 import { Table } from '../terminal/table.ts'
 
 interface Subject {
@@ -35,12 +35,7 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
   const { measure, reach } = await import('./round.ts')
   // A wrong address is told before anything is measured.
   for (const { brokers } of subjects) await reach(brokers, options)
-  const stop = new AbortController()
-  let stopCode: number | undefined
-  const allowSignals = onStopSignal(code => {
-    stopCode = code
-    stop.abort()
-  })
+  const stop = new StopSignal()
   const progress = await showProgress('{broker} [{bar}] {percentage} %  {rate} messages/s', 100, {
     broker: subjects[0]!.name,
     rate: '0'
@@ -59,10 +54,10 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
       }
     }
   } catch (error) {
-    throw stopCode === undefined ? error : new CliError('stopped', stopCode)
+    throw stop.code === undefined ? error : new CliError('stopped', stop.code)
   } finally {
     progress?.stop()
-    allowSignals()
+    stop.release()
   }
 }
 

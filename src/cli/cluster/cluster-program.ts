@@ -1,86 +1,75 @@
 /** `ringmq cluster …`: its commands with their flags and help. */
 import type { Command } from 'commander'
-import { addClientCommand } from '../client-command.ts'
-import type { Session } from '../client-session.ts'
-import type { ClusterFlags } from './cluster-commands.ts'
-
-type Commands = typeof import('./cluster-commands.ts')
+import { addClientGroup } from '../client-command.ts'
 
 export function addClusterCommands (program: Command): void {
-  const cluster = program.command('cluster').description('show and change the brokers of a cluster')
-  const add = (
-    name: string,
-    about: string,
-    example: string,
-    run: (commands: Commands, session: Session, flags: ClusterFlags, words: readonly string[]) => Promise<void>
-  ): Command => {
-    const command = addClientCommand<ClusterFlags>(
-      cluster,
-      name,
-      about,
-      [example],
-      async (session, flags, words) => await run(await import('./cluster-commands.ts'), session, flags, words)
-    )
-    if (!name.includes('<')) return command
-    return command
-      .option('--id', 'take what names a broker as its number only')
-      .option('--name', 'take what names a broker as its node_id only')
-  }
+  const add = addClientGroup(
+    program,
+    'cluster',
+    'show and change the brokers of a cluster',
+    () => import('./cluster-commands.ts')
+  )
 
   add(
     'status',
     'brokers, controller, and partitions that lack replicas',
-    'status',
-    (commands, session, flags) => commands.showStatus(session, flags)
+    ['status'],
+    commands => commands.showStatus
   )
     .option('--internal', 'also list partitions of topics that the brokers keep for themselves')
   waits(
-    add(
+    namesBroker(add(
       'add <broker>',
       'give a broker that has joined its share of all replicas',
-      'add broker-4 --wait',
-      (commands, session, flags, [broker]) => commands.addBroker(session, flags, broker!)
-    )
+      ['add broker-4 --wait'],
+      commands => (session, flags, [broker]) => commands.addBroker(session, flags, broker!)
+    ))
   )
   waits(
-    add(
+    namesBroker(add(
       'drain <broker>',
       'move all replicas away from a broker and keep new ones from it',
-      'drain 3 --wait',
-      (commands, session, flags, [broker]) => commands.drainBroker(session, flags, broker!)
-    )
+      ['drain 3 --wait'],
+      commands => (session, flags, [broker]) => commands.drainBroker(session, flags, broker!)
+    ))
   )
     .option('--undo', 'let the broker take partitions again')
   waits(
-    add(
+    namesBroker(add(
       'move <topic> <partition>',
       'put a partition on other brokers',
-      'move orders 0 --to 4,2,3',
-      (commands, session, flags, [topic, partition]) => commands.movePartition(session, flags, topic!, partition!)
-    )
+      ['move orders 0 --to 4,2,3'],
+      commands => (session, flags, [topic, partition]) => commands.movePartition(session, flags, topic!, partition!)
+    ))
   )
     .option('--to <brokers>', 'brokers by id or name, with commas; the first is the preferred leader')
     .option('--cancel', 'take back a move that is under way')
-  add(
+  namesBroker(add(
     'transfer-leader <topic> <partition>',
     'let another replica lead a partition, now and later',
-    'transfer-leader orders 0 --to 2',
-    (commands, session, flags, [topic, partition]) => commands.transferLeader(session, flags, topic!, partition!)
-  )
+    ['transfer-leader orders 0 --to 2'],
+    commands => (session, flags, [topic, partition]) => commands.transferLeader(session, flags, topic!, partition!)
+  ))
     .option('--to <broker>', 'broker by id or name')
   add(
     'upgrade',
     'raise the feature level after all brokers are upgraded; there is no way back',
-    'upgrade',
-    (commands, session, flags) => commands.upgradeCluster(session, flags)
+    ['upgrade'],
+    commands => commands.upgradeCluster
   )
     .option('--dry-run', 'only tell whether all brokers can work at the next level')
-  add(
+  namesBroker(add(
     'remove <broker>',
     'strike off a broker that is drained and stopped',
-    'remove 3',
-    (commands, session, flags, [broker]) => commands.removeBroker(session, flags, broker!)
-  )
+    ['remove 3'],
+    commands => (session, flags, [broker]) => commands.removeBroker(session, flags, broker!)
+  ))
+}
+
+function namesBroker (command: Command): Command {
+  return command
+    .option('--id', 'take what names a broker as its number only')
+    .option('--name', 'take what names a broker as its node_id only')
 }
 
 function waits (command: Command): Command {

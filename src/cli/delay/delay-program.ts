@@ -1,26 +1,17 @@
 /** `ringmq delay …`: its commands with their flags and help. */
 import type { Command } from 'commander'
-import { addClientCommand } from '../client-command.ts'
-import { collect, type Session } from '../client-session.ts'
-import type { DelayFlags } from './delay-commands.ts'
-
-type Commands = typeof import('./delay-commands.ts')
-type Run = (commands: Commands, session: Session, flags: DelayFlags, ids: readonly string[]) => Promise<void>
+import { addClientGroup } from '../client-command.ts'
+import { collect } from '../client-session.ts'
 
 export function addDelayCommands (program: Command): void {
-  const delay = program.command('delay').description(
-    'send messages that are delivered later; find, move and cancel them'
+  const add = addClientGroup(
+    program,
+    'delay',
+    'send messages that are delivered later; find, move and cancel them',
+    () => import('./delay-commands.ts')
   )
-  const add = (name: string, about: string, lines: readonly string[], run: Run): Command =>
-    addClientCommand<DelayFlags>(
-      delay,
-      name,
-      about,
-      lines,
-      async (session, flags, ids) => await run(await import('./delay-commands.ts'), session, flags, ids)
-    )
-  const addNamed = (name: string, about: string, lines: readonly string[], run: Run): Command =>
-    add(name, about, lines, run)
+  const named = (command: Command): Command =>
+    command
       .option('--topic <name>', 'topic, for --own-id')
       .option('--own-id <id>', "an own id, in place of the message's id; repeat it for more", collect)
   const when = (command: Command): Command =>
@@ -32,7 +23,7 @@ export function addDelayCommands (program: Command): void {
     add('send', 'send a message that is delivered later; prints its id', [
       "send --topic orders --message 'check payment' --after 30m",
       'send --topic orders --message hello --at 2026-12-31T18:00:00Z --own-id order-17'
-    ], (commands, session, flags) => commands.sendDelayed(session, flags))
+    ], commands => commands.sendDelayed)
   )
     .option('--topic <name>', 'topic')
     .option('--message <text>', 'text of the message')
@@ -40,27 +31,27 @@ export function addDelayCommands (program: Command): void {
     .option('--header <name=value>', 'a header; repeat it for more', collect)
     .option('--own-id <id>', 'an id of your own: another message with it is refused while this one waits', collect)
     .option('--level <level>', 'deliver after a usual delay: 1 to 18, or 1s 5s 10s 30s 1m … 10m 20m 30m 1h 2h')
-  addNamed(
+  named(add(
     'query [ids...]',
     'tell what became of messages',
     ['query --topic orders --own-id order-17 --json'],
-    (commands, session, flags, ids) => commands.queryDelayed(session, flags, ids)
-  )
-  addNamed(
+    commands => commands.queryDelayed
+  ))
+  named(add(
     'cancel [ids...]',
     'cancel messages that wait',
     ['cancel --topic orders --own-id order-17'],
-    (commands, session, flags, ids) => commands.cancelDelayed(session, flags, ids)
-  )
+    commands => commands.cancelDelayed
+  ))
   when(
-    addNamed('reschedule [ids...]', 'give messages that wait another time', [
+    named(add('reschedule [ids...]', 'give messages that wait another time', [
       'reschedule --topic orders --own-id order-17 --after 2h'
-    ], (commands, session, flags, ids) => commands.rescheduleDelayed(session, flags, ids))
+    ], commands => commands.rescheduleDelayed))
   )
   add('list', 'list the messages of a topic that wait, the next one first', [
     'list --topic orders',
     'list --topic orders --from 2026-12-31 --until 2027-01-01 --count 1000'
-  ], (commands, session, flags) => commands.listDelayed(session, flags))
+  ], commands => commands.listDelayed)
     .option('--topic <name>', 'topic')
     .option('--from <time>', 'only those that are due then or later')
     .option('--until <time>', 'only those that are due before that')
@@ -69,14 +60,14 @@ export function addDelayCommands (program: Command): void {
     'stats',
     'count the messages that wait, and those that were delivered',
     ['stats', 'stats --topic orders'],
-    (commands, session, flags) => commands.countDelayed(session, flags)
+    commands => commands.countDelayed
   )
     .option('--topic <name>', 'only this topic, with its partitions')
     .addHelpText('after', '\nDelivered, cancelled and failed are counted since the leader of a partition was elected.')
-  addNamed(
+  named(add(
     'why [ids...]',
     "tell all that is known of a message's life",
     ['why --topic orders --own-id order-17'],
-    (commands, session, flags, ids) => commands.explainDelayed(session, flags, ids)
-  )
+    commands => commands.explainDelayed
+  ))
 }

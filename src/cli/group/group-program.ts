@@ -14,7 +14,7 @@ export function addGroupCommands (program: Command): void {
     name: string,
     about: string,
     lines: readonly string[],
-    run: (commands: Commands, session: Session, flags: GroupFlags) => Promise<void>
+    select: (commands: Commands) => (session: Session, flags: GroupFlags) => Promise<void>
   ): Command =>
     addConnectionFlags(group.command(name).description(about))
       .option('--json', 'JSON instead of tables')
@@ -25,7 +25,7 @@ export function addGroupCommands (program: Command): void {
         await withSession(
           `group ${name}`,
           shared,
-          async session => await run(await import('./group-commands.ts'), session, flags)
+          async session => await select(await import('./group-commands.ts'))(session, flags)
         )
       })
 
@@ -33,13 +33,13 @@ export function addGroupCommands (program: Command): void {
     'list',
     'list all groups',
     ['', '--state empty'],
-    (commands, session, flags) => commands.listGroups(session, flags)
+    commands => commands.listGroups
   )
     .option('--state <state>', 'only groups in this state, such as stable or empty; repeat it for more', collect)
   add('describe', 'show members, committed offsets and lag of groups', [
     '--group billing',
     '--group billing --group shipping --json'
-  ], (commands, session, flags) => commands.describeGroups(session, flags))
+  ], commands => commands.describeGroups)
     .option('--group <name>', 'group; repeat it for more', collect)
     .addHelpText(
       'after',
@@ -49,7 +49,7 @@ export function addGroupCommands (program: Command): void {
     '--group billing --topic orders --to-earliest',
     '--group billing --topic orders:0,2 --by-duration 1h --execute',
     '--group billing --all-topics --to-datetime 2026-12-31T18:00:00Z --execute'
-  ], (commands, session, flags) => commands.resetOffsets(session, flags))
+  ], commands => commands.resetOffsets)
     .option('--group <name>', 'group', collect)
     .option('--topic <topic>', 'topic, or TOPIC:0,1,2 for some of its partitions; repeat it for more', collect)
     .option('--all-topics', 'all partitions of which the group has committed offsets')
@@ -68,7 +68,7 @@ export function addGroupCommands (program: Command): void {
   add('delete', 'delete a group without members, or its offsets of a topic', [
     '--group billing',
     '--group billing --topic orders'
-  ], (commands, session, flags) => commands.deleteGroup(session, flags))
+  ], commands => commands.deleteGroup)
     .option('--group <name>', 'group', collect)
     .option(
       '--topic <topic>',

@@ -9,7 +9,7 @@ import { noteEncoding, openFile, readBytes } from '../terminal/input.ts'
 import { checkOwnId, checkTubes, type JobsFlags, parseJobSpan, parsePriority } from './job-arguments.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote } from '../terminal/output.ts'
-import { onStopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 
 /** Stored together, or none of them. */
@@ -37,12 +37,7 @@ export async function putJobs (
   // Nobody should type lines for a broker that does not answer.
   await cluster.brokers()
 
-  const stop = new AbortController()
-  let stopCode: number | undefined
-  const allowSignals = onStopSignal(code => {
-    stopCode = code
-    stop.abort()
-  })
+  const stop = new StopSignal()
   const client = new JobClient(cluster)
   /** Jobs that were stored, and those that were sent last. */
   let [count, open] = [0, 0]
@@ -60,13 +55,13 @@ export async function putJobs (
       for (const job of put) show(job, flags)
     }
   } catch (error) {
-    const { text, code } = stopCode === undefined
+    const { text, code } = stop.code === undefined
       ? describeFailure(error, placeOf(config))
-      : { text: 'stopped', code: stopCode }
+      : { text: 'stopped', code: stop.code }
     const isRefused = error instanceof RingMQError && !error.canRetry
     throw new CliError(`${text}; ${describeStored(count, isRefused ? 0 : open)}`, code)
   } finally {
-    allowSignals()
+    stop.release()
   }
 }
 

@@ -6,7 +6,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { checkTubes, type JobsFlags, parseJobSpan } from './job-arguments.ts'
 import { jobAsJson } from './jobs-view.ts'
 import { printNote } from '../terminal/output.ts'
-import { onStopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../stop-signal.ts'
 import { refuse, spanAsText } from '../terminal/times.ts'
 import { commandLine } from '../command-line.ts'
 
@@ -34,13 +34,8 @@ export async function reserveJobs (
   }
   const waitMs = waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', waitTimeout)
 
-  const stop = new AbortController()
+  const stop = new StopSignal()
   const { signal } = stop
-  let stopCode: number | undefined
-  const allowSignals = onStopSignal(code => {
-    stopCode = code
-    stop.abort()
-  })
   const client = new JobClient(cluster)
   let [count, hasCome] = [0, false]
   try {
@@ -69,9 +64,9 @@ export async function reserveJobs (
       count += jobs.length
     }
   } finally {
-    allowSignals()
+    stop.release()
   }
-  if (stopCode !== undefined) throw new CliError('stopped', stopCode)
+  if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   if (!hasCome && countMax > 0) {
     throw new CliError(
       waitMs === 0 ? 'no job is ready' : `no job was ready within ${spanAsText(waitMs)}`,

@@ -13,7 +13,7 @@ import { LineSplitter } from '../terminal/lines.ts'
 import { printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
-import { onStopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../stop-signal.ts'
 
 const lineBytesMax = 64 * 2 ** 20
 
@@ -39,28 +39,23 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
   const sender = new Sender(writer, key)
   const hasText = file === undefined && (config.message !== '' || flags.message !== undefined)
 
-  const stop = new AbortController()
-  let stopCode: number | undefined
-  const allowSignals = onStopSignal(code => {
-    stopCode = code
-    stop.abort()
-  })
+  const stop = new StopSignal()
   try {
     if (hasText) await sendText(Buffer.from(config.message), sender, config.count, stop.signal)
     else if (file !== undefined) await sendFile(file, sender, config.count, stop.signal)
     else await sendStdin(writer, sender, config.count, stop.signal)
     await writer.flush()
-    if (stopCode !== undefined) throw new CliError('stopped', stopCode)
+    if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   } catch (error) {
     // The writer still sends the messages it has accepted, so that the user can go on with the line after them.
     await writer.flush().catch(() => {})
     await writer.settle()
-    const { text, code } = stopCode !== undefined
-      ? { text: 'stopped', code: stopCode }
+    const { text, code } = stop.code !== undefined
+      ? { text: 'stopped', code: stop.code }
       : describe(error, writer, config, !hasText)
     throw new CliError(`${text}; ${describeStored(writer, sender.messages, !hasText)}`, code)
   } finally {
-    allowSignals()
+    stop.release()
   }
 
   const seconds = Math.max((systemClock.monotonicMs() - startedMs) / 1000, 0.001)
