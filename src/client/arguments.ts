@@ -97,6 +97,11 @@ export function requireMoment (name: string, moment: Moment): number {
   return ms
 }
 
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function requireObject (name: string, value: unknown, example: string): void {
+  if (typeof value !== 'object' || value === null) throw invalidArgument(name, value, `an object such as ${example}`)
+}
+
 /** Undefined: all names are known. A misspelt option would have no effect. */
 export function optionsProblem (options: object | undefined, names: readonly string[]): RingMQError | undefined {
   for (const name in options) {

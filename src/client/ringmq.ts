@@ -65,7 +65,7 @@ export class RingMQ {
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   admin (): Admin {
-    return new Admin(async () => await this.#open())
+    return new Admin(this.#open)
   }
 
   /** Sends messages that are delivered later. Without serializers it is the same one each time. */
@@ -139,7 +139,7 @@ export class RingMQ {
    * await client.consumer({ group: 'mails', topics: ['orders'] }).run(async messages => { for (const { value } of messages) await sendMail(value) })
    */
   consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
-    return new Consumer(options, this.#runs, async () => await this.#open())
+    return new Consumer(options, this.#runs, this.#open)
   }
 
   /**
@@ -148,7 +148,7 @@ export class RingMQ {
    * @example for await (const { offset, value } of client.reader({ topic: 'orders' })) console.log(offset, String(value))
    */
   reader<Key = Buffer, Value = Buffer> (options: ReaderOptions<Key, Value>): Reader<Key, Value> {
-    return new Reader(options, this.#runs, async () => await this.#open())
+    return new Reader(options, this.#runs, this.#open)
   }
 
   /**
@@ -161,7 +161,7 @@ export class RingMQ {
   transactionalConsumer<Key = Buffer, Value = Buffer> (
     options: TransactionalConsumerOptions<Key, Value>
   ): TransactionalConsumer<Key, Value> {
-    return new TransactionalConsumer(options, this.#runs, async () => await this.#open())
+    return new TransactionalConsumer(options, this.#runs, this.#open)
   }
 
   /**
@@ -174,7 +174,7 @@ export class RingMQ {
   retryingConsumer<Key = Buffer, Value = Buffer> (
     options: RetryingConsumerOptions<Key, Value>
   ): RetryingConsumer<Key, Value> {
-    return new RetryingConsumer(options, this.#runs, async () => await this.#open())
+    return new RetryingConsumer(options, this.#runs, this.#open)
   }
 
   /**
@@ -186,7 +186,7 @@ export class RingMQ {
    * await deadLetters.redrive({ all: true })
    */
   deadLetters (options: DeadLettersOptions): DeadLetters {
-    return new DeadLetters(options, async () => await this.#open())
+    return new DeadLetters(options, this.#open)
   }
 
   /**
@@ -203,7 +203,7 @@ export class RingMQ {
     await this.close()
   }
 
-  async #open (): Promise<OpenClient> {
+  readonly #open = async (): Promise<OpenClient> => {
     if (this.#runs.isDrained) throw new RingMQError('CLOSED', 'the client was closed')
     this.#opened ??= import('./open-client.ts').then(({ openClient }) => openClient(this.#cluster, this.#runs))
     this.#admitted = Promise.allSettled([this.#opened]).then(async () => await setImmediate())

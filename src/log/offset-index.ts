@@ -23,6 +23,11 @@ export class OffsetIndex {
     return this.#count
   }
 
+  /** 0 while there is no entry. */
+  get lastPosition (): number {
+    return this.#count === 0 ? 0 : this.positionAt(this.#count - 1)
+  }
+
   offsetAt (index: number): Offset {
     return this.base + this.#entries[index * 2]! as Offset
   }

@@ -64,6 +64,7 @@ export class Segment {
   file: DiskFile | undefined
   /** {@link FileStat.id} of the log file; 0 until it is created. */
   fileId = 0
+  /** The position of the last index entry. */
   #indexedPosition = 0
 
   constructor (base: Offset, firstMs: number) {
@@ -103,7 +104,7 @@ export class Segment {
     this.index = index
     this.timeIndex = timeIndex
     this.indexSaved = count
-    this.size = this.#indexedPosition = count === 0 ? 0 : index.positionAt(count - 1)
+    this.size = this.#indexedPosition = index.lastPosition
   }
 
   addScanned (scan: ScanResult): void {
@@ -122,8 +123,7 @@ export class Segment {
 
   endAt (size: number): void {
     this.size = this.writtenSize = this.coldEnd = size
-    const count = this.index!.count
-    this.#indexedPosition = count === 0 ? 0 : this.index!.positionAt(count - 1)
+    this.#indexedPosition = this.index!.lastPosition
   }
 
   /** Takes no more writes: its indexes are in its files. */
@@ -131,11 +131,6 @@ export class Segment {
     this.size = this.writtenSize = size
     this.index = undefined
     this.timeIndex = undefined
-  }
-
-  /** Where an index entry last pointed: what stands behind it must be walked to find a batch. */
-  get indexedPosition (): number {
-    return this.#indexedPosition
   }
 
   /** Cuts everything at and after `offset`, which begins at `position`. `maxTimestamp` may stay too large: searches know that. */
@@ -152,7 +147,6 @@ export class Segment {
     this.index!.truncate(offset)
     this.timeIndex!.truncate(this.index!.count)
     this.indexSaved = Math.min(this.indexSaved, this.index!.count)
-    const count = this.index!.count
-    this.#indexedPosition = count === 0 ? 0 : this.index!.positionAt(count - 1)
+    this.#indexedPosition = this.index!.lastPosition
   }
 }

@@ -33,10 +33,6 @@ export class TimeIndex {
     return this.base + this.#offsets[index]! as Offset
   }
 
-  timestampAt (index: number): number {
-    return this.#timestamps[index]!
-  }
-
   /** @param timestamp  at least that of the entry before */
   add (timestamp: number, offset: Offset): void {
     if (this.#count === this.#offsets.length) {

@@ -1,7 +1,7 @@
 /** Makes, changes and shows topics and consumer groups. This is what programs use; the modules that do the work are loaded by the first call. */
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { withoutUnit } from '../../base/config/topic-config.ts'
-import { optionsProblem, topicProblem } from '../arguments.ts'
+import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import type { PartitionInfo } from '../cluster/cluster.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
@@ -70,9 +70,7 @@ export class Admin {
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   async createTopic (topic: NewTopic): Promise<void> {
-    if (typeof topic !== 'object' || topic === null) {
-      throw invalidArgument('topic', topic, "an object such as { name: 'orders', partitions: 3 }")
-    }
+    requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
     const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
     if (problem !== undefined) throw problem
     const { name, partitions = -1, replicas = -1, config = {} } = topic
@@ -154,9 +152,7 @@ export class Admin {
    * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
    */
   async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
-    if (typeof config !== 'object' || config === null) {
-      throw invalidArgument('config', config, "an object such as { 'retention.ms': '86400000' }")
-    }
+    requireObject('config', config, "{ 'retention.ms': '86400000' }")
     await this.#ofTopic(
       name,
       async ({ router: { cluster } }) =>

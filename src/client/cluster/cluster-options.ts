@@ -1,6 +1,6 @@
 /** How programs say which cluster they mean, and how long they wait for it. */
 import { type HostPort, parseAddress } from '../../base/address.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
+import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
 import { invalidArgument } from '../errors/error.ts'
 import { portedOptions, portedToClient } from '../ported-options.ts'
@@ -25,9 +25,7 @@ const optionNames = ['brokers', 'timeoutMs', 'clientId'] as const satisfies Read
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function clusterAt (given: RingMQOptions): ClusterOptions {
-  if (typeof given !== 'object' || given === null) {
-    throw invalidArgument('options', given, "an object such as { brokers: '127.0.0.1:9092' }")
-  }
+  requireObject('options', given, "{ brokers: '127.0.0.1:9092' }")
   const options = portedOptions(given, portedToClient)
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem

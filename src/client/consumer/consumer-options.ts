@@ -1,5 +1,12 @@
 /** What consumers of groups can be told, and how wrong values are refused. */
-import { allowedDuration, type CallOptions, type Duration, durationMs, optionsProblem } from '../arguments.ts'
+import {
+  allowedDuration,
+  type CallOptions,
+  type Duration,
+  durationMs,
+  optionsProblem,
+  requireObject
+} from '../arguments.ts'
 import type { AssignedTopic } from './assignment.ts'
 import { guarded } from '../callbacks.ts'
 import type { ConsumerLoopOptions } from './consumer-loop.ts'
@@ -91,9 +98,7 @@ export function loopOptions (
   isolation: Isolation = 'read-committed',
   rebalanceMs = usualRebalanceMs
 ): ConsumerLoopOptions {
-  if (typeof given !== 'object' || given === null) {
-    throw invalidArgument('options', given, "an object such as { group: 'billing', topics: ['orders'] }")
-  }
+  requireObject('options', given, "{ group: 'billing', topics: ['orders'] }")
   const options = portedOptions(given, portedToGroup)
   const problem = optionsProblem(options, [...groupOptionNames, ...moreNames])
   if (problem !== undefined) throw problem

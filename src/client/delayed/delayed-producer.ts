@@ -14,6 +14,7 @@ import {
   type ProduceMessage,
   type RawMessage,
   requireMoment,
+  requireObject,
   topicProblem,
   unlessAborted
 } from '../arguments.ts'
@@ -222,9 +223,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @example const { pending, nextDue } = await delayed.stats({ topic: 'orders' })
    */
   async stats (options: DelayedStatsOptions = {}): Promise<DelayedStats> {
-    if (typeof options !== 'object' || options === null) {
-      throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
-    }
+    requireObject('options', options, "{ topic: 'orders' }")
     const { topic, signal } = options
     const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
     if (problem !== undefined) throw problem

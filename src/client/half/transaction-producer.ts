@@ -17,6 +17,7 @@ import {
   type HeaderValue,
   optionsProblem,
   type ProduceMessage,
+  requireObject,
   unlessAborted
 } from '../arguments.ts'
 import type { DelayedMessage } from '../delayed/delayed-message.ts'
@@ -223,9 +224,7 @@ function checkState (source: string, state: unknown): void {
 }
 
 function checkOptions (options: TransactionOptions): void {
-  if (typeof options !== 'object' || options === null) {
-    throw invalidArgument('options', options, "an object such as { group: 'shop', topics: ['orders'], listener }")
-  }
+  requireObject('options', options, "{ group: 'shop', topics: ['orders'], listener }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   const { group, topics, listener, onError } = options

@@ -2,7 +2,7 @@
  * Sends messages that stay in order within their message group: all of a group go to one partition, also when the topic gets more of them.
  * Groups are spread evenly over the partitions. This is what programs use; the modules that do the work are loaded by the first call.
  */
-import { type Bytes, type HeaderValue, optionsProblem } from '../arguments.ts'
+import { type Bytes, type HeaderValue, optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import {
@@ -159,9 +159,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function orderedOptions (options: OrderedProducerOptions<never, never> = {}): ProducerOptions<never, never> {
-  if (typeof options !== 'object' || options === null) {
-    throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
-  }
+  requireObject('options', options, "{ compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   return { ...options, partitioner: 'manual' }

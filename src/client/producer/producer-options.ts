@@ -6,6 +6,7 @@ import {
   type Duration,
   durationMs,
   optionsProblem,
+  requireObject,
   type Size,
   sizeBytes
 } from '../arguments.ts'
@@ -97,9 +98,7 @@ const usualThreshold = 1024
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function producerSettings (options: ProducerOptions<never, never> = {}): ProducerSettings {
-  if (typeof options !== 'object' || options === null) {
-    throw invalidArgument('options', options, "an object such as { compression: 'zstd' }")
-  }
+  requireObject('options', options, "{ compression: 'zstd' }")
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
   const { transactionalId, linger = 0 } = options

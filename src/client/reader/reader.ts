@@ -1,5 +1,5 @@
 /** Reads a topic without a group: this is what programs use; the modules that do the work are loaded by the first call. */
-import { type Moment, optionsProblem, requireMoment, topicProblem } from '../arguments.ts'
+import { type Moment, optionsProblem, requireMoment, requireObject, topicProblem } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -75,9 +75,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
 
   /** Programs get theirs from `client.reader()`. @internal */
   constructor (options: ReaderOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
-    if (typeof options !== 'object' || options === null) {
-      throw invalidArgument('options', options, "an object such as { topic: 'orders' }")
-    }
+    requireObject('options', options, "{ topic: 'orders' }")
     const { topic, partitions, from = 'earliest', isolation = 'read-committed' } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
     if (problem !== undefined) throw problem

@@ -1,5 +1,5 @@
 /** The messages of a topic that a group has given up: this is what programs use; the modules that do the work are loaded by the first call. */
-import { type CallOptions, messageProblem, optionsProblem, topicProblem } from '../arguments.ts'
+import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Transaction } from '../transactions/transaction.ts'
@@ -56,9 +56,7 @@ export class DeadLetters {
 
   /** Programs get theirs from `client.deadLetters()`. @internal */
   constructor (options: DeadLettersOptions, load: () => Promise<OpenClient>) {
-    if (typeof options !== 'object' || options === null) {
-      throw invalidArgument('options', options, "an object such as { group: 'billing', topic: 'orders' }")
-    }
+    requireObject('options', options, "{ group: 'billing', topic: 'orders' }")
     const { group, topic, retry } = options
     const problem = optionsProblem(options, optionNames) ?? topicProblem(topic)
     if (problem !== undefined) throw problem
@@ -164,9 +162,7 @@ function explicitChoice (choice: DeadLetterChoice): Choice {
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function choiceOf (filter: DeadLetterFilter): Choice {
-  if (typeof filter !== 'object' || filter === null) {
-    throw invalidArgument('filter', filter, "an object such as { ids: ['0-17'] } or { error: 'no connection' }")
-  }
+  requireObject('filter', filter, "{ ids: ['0-17'] } or { error: 'no connection' }")
   const problem = optionsProblem(filter, filterNames)
   if (problem !== undefined) throw problem
   const { ids, key, error } = filter
