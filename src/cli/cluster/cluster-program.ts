@@ -1,6 +1,7 @@
 /** `ringmq cluster …`: its commands with their flags and help. */
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
+import type { ClusterFlags } from './cluster-commands.ts'
 
 export function addClusterCommands (program: Command): void {
   const add = addClientGroup(
@@ -22,7 +23,7 @@ export function addClusterCommands (program: Command): void {
       'add <broker>',
       'give a broker that has joined its share of all replicas',
       ['add broker-4 --wait'],
-      commands => (session, flags, [broker]) => commands.addBroker(session, flags, broker!)
+      commands => (session, flags: ClusterFlags, [broker]) => commands.addBroker(session, flags, broker!)
     ))
   )
   waits(
@@ -30,7 +31,7 @@ export function addClusterCommands (program: Command): void {
       'drain <broker>',
       'move all replicas away from a broker and keep new ones from it',
       ['drain 3 --wait'],
-      commands => (session, flags, [broker]) => commands.drainBroker(session, flags, broker!)
+      commands => (session, flags: ClusterFlags, [broker]) => commands.drainBroker(session, flags, broker!)
     ))
   )
     .option('--undo', 'let the broker take partitions again')
@@ -39,7 +40,8 @@ export function addClusterCommands (program: Command): void {
       'move <topic> <partition>',
       'put a partition on other brokers',
       ['move orders 0 --to 4,2,3'],
-      commands => (session, flags, [topic, partition]) => commands.movePartition(session, flags, topic!, partition!)
+      commands => (session, flags: ClusterFlags, [topic, partition]) =>
+        commands.movePartition(session, flags, topic!, partition!)
     ))
   )
     .option('--to <brokers>', 'brokers by id or name, with commas; the first is the preferred leader')
@@ -48,7 +50,8 @@ export function addClusterCommands (program: Command): void {
     'transfer-leader <topic> <partition>',
     'let another replica lead a partition, now and later',
     ['transfer-leader orders 0 --to 2'],
-    commands => (session, flags, [topic, partition]) => commands.transferLeader(session, flags, topic!, partition!)
+    commands => (session, flags: ClusterFlags, [topic, partition]) =>
+      commands.transferLeader(session, flags, topic!, partition!)
   ))
     .option('--to <broker>', 'broker by id or name')
   add(
@@ -62,7 +65,7 @@ export function addClusterCommands (program: Command): void {
     'remove <broker>',
     'strike off a broker that is drained and stopped',
     ['remove 3'],
-    commands => (session, flags, [broker]) => commands.removeBroker(session, flags, broker!)
+    commands => (session, flags: ClusterFlags, [broker]) => commands.removeBroker(session, flags, broker!)
   ))
 }
 
