@@ -98,6 +98,13 @@ export function requireMoment (name: string, moment: Moment): number {
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
+export function requireTopics (topics: unknown): void {
+  if (
+    !Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')
+  ) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
 export function requireObject (name: string, value: unknown, example: string): void {
   if (typeof value !== 'object' || value === null) throw invalidArgument(name, value, `an object such as ${example}`)
 }

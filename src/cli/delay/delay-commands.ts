@@ -141,9 +141,7 @@ export async function countDelayed (session: Session, { json }: DelayFlags): Pro
   }
   const totals: Array<{ readonly topic: string, readonly partitions: readonly PartitionTotals[] }> = []
   for (
-    const topic of (await session.cluster.topics(null)).filter(({ internal }) => !internal).sort((a, b) =>
-      a.name < b.name ? -1 : 1
-    )
+    const topic of (await session.cluster.userTopics()).sort((a, b) => a.name < b.name ? -1 : 1)
   ) {
     const partitions = await partitionTotals(router, { ...topic, bytesMax: 0 })
     if (partitions.some(({ pending, delivered, cancelled, failed }) => pending + delivered + cancelled + failed > 0)) {

@@ -22,7 +22,7 @@ const usualCount = 100
 export async function listHalfMessages ({ cluster, config }: Session, { all = false, json }: HalfFlags): Promise<void> {
   const count = config.count < 0 ? usualCount : config.count
   const topics = config.topic === ''
-    ? (await cluster.topics(null)).filter(({ internal }) => !internal)
+    ? await cluster.userTopics()
     : await cluster.topics([config.topic])
   const { router } = clientOn(cluster)
   const found: HalfMessage[] = []

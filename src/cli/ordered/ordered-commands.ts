@@ -8,7 +8,7 @@ import { Table } from '../terminal/table.ts'
 
 export async function listOrdered ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {
   const topics = config.topic === ''
-    ? (await cluster.topics(null)).filter(({ internal }) => !internal)
+    ? await cluster.userTopics()
     : await cluster.topics([config.topic])
   const found: OrderedTopic[] = []
   for (const topic of topics.toSorted((a, b) => a.name < b.name ? -1 : 1)) {

@@ -90,8 +90,8 @@ export class Admin {
 
   /** Returns all topics, by name, without those that brokers keep for themselves. */
   async listTopics (): Promise<TopicSummary[]> {
-    const topics = await this.#read(async ({ router: { cluster } }) => await cluster.topics(null))
-    return topics.filter(({ internal }) => !internal).toSorted((a, b) => a.name < b.name ? -1 : 1)
+    const topics = await this.#read(async ({ router: { cluster } }) => await cluster.userTopics())
+    return topics.toSorted((a, b) => a.name < b.name ? -1 : 1)
       .map(({ name, partitions }) => ({
         name,
         partitions: partitions.length,

@@ -16,6 +16,7 @@ import { retrying } from '../deadlines.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { coordinatorOf } from '../cluster/coordinator.ts'
+import { byTopic } from '../cluster/by-topic.ts'
 
 /** A consumer group, as `admin.listGroups` lists it. */
 export interface GroupSummary {
@@ -146,13 +147,10 @@ export class GroupAdmin {
 
   /** Commits offsets in place of the members. @throws BrokerError  UNKNOWN_MEMBER_ID and others, if the group has members */
   async commit (id: string, offsets: readonly GroupOffset[]): Promise<void> {
-    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
-      name,
-      partitions: same.map(({ partition, offset }) => ({
-        index: partition,
-        committedOffset: offset,
-        committedMetadata: ''
-      }))
+    const topics = byTopic(offsets, ({ partition, offset }) => ({
+      index: partition,
+      committedOffset: offset,
+      committedMetadata: ''
     }))
     await this.#askCoordinator(id, async connection => {
       refuse(
@@ -168,10 +166,7 @@ export class GroupAdmin {
 
   /** @throws BrokerError  GROUP_SUBSCRIBED_TO_TOPIC, if members read one of the topics */
   async deleteOffsets (id: string, offsets: readonly GroupOffset[]): Promise<void> {
-    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
-      name,
-      partitions: same.map(({ partition }) => ({ index: partition }))
-    }))
+    const topics = byTopic(offsets, ({ partition }) => ({ index: partition }))
     await this.#askCoordinator(id, async connection => {
       const answer = await connection.ask(offsetDelete, 0, { groupId: id, topics })
       check(answer.errorCode)

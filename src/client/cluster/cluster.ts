@@ -214,6 +214,11 @@ export class Cluster {
     return (await this.#metadata(names, create)).topics.map(topicInfo)
   }
 
+  /** All topics but the internal ones. */
+  async userTopics (): Promise<TopicInfo[]> {
+    return (await this.topics(null)).filter(({ internal }) => !internal)
+  }
+
   /** Those of the named topics that exist. @param connection  to the broker whose view counts; any by default */
   async existingTopics (names: readonly string[], connection?: Connection): Promise<TopicInfo[]> {
     return (await this.#metadata(names, false, connection)).topics.filter(({ errorCode }) => !absent.has(errorCode))

@@ -5,7 +5,8 @@ import {
   type Duration,
   durationMs,
   optionsProblem,
-  requireObject
+  requireObject,
+  requireTopics
 } from '../arguments.ts'
 import type { AssignedTopic } from './assignment.ts'
 import { guarded } from '../callbacks.ts'
@@ -118,9 +119,7 @@ export function loopOptions (
   }
   const { onError = warn, rebalanceTimeout = rebalanceMs } = options
   if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
-  if (
-    !Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')
-  ) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
+  requireTopics(topics)
   if (start !== 'earliest' && start !== 'latest') throw invalidArgument('start', start, 'earliest or latest')
   requireWhole('maxMessages', maxMessages, 1)
   requireWhole('retries', retries, 0)

@@ -34,6 +34,7 @@ import { untilAborted } from '../timers.ts'
 import { deletedTopics, idsOf, type TopicIds, topicsOf } from './topic-ids.ts'
 import { traceCommit } from '../tracing/tracing.ts'
 import type { NextOffset } from './consumed-message.ts'
+import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 
 export interface GroupMemberOptions extends SessionOptions {
   readonly group: string
@@ -248,17 +249,9 @@ export class GroupMember {
     { group: groupId, memberId, instanceId, generation, topicIds }: Generation,
     offsets: readonly NextOffset[]
   ): Promise<void> {
-    let topics = [...Map.groupBy(offsets, ({ topic }) => topic)].filter(([name]) => topicIds.has(name)).map((
-      [name, same]
-    ) => ({
-      name,
-      topicId: topicIds.get(name)!,
-      partitions: same.map(({ partition, offset, metadata = '' }) => ({
-        index: partition,
-        committedOffset: offset,
-        committedMetadata: metadata
-      }))
-    }))
+    let topics = byTopic(offsets, committedPartition)
+      .filter(({ name }) => topicIds.has(name))
+      .map(topic => ({ ...topic, topicId: topicIds.get(topic.name)! }))
     let attempts = 0
     await traceCommit(groupId, offsets, async () =>
       await this.#coordinator.ask(async connection => {

@@ -18,6 +18,7 @@ import {
   optionsProblem,
   type ProduceMessage,
   requireObject,
+  requireTopics,
   unlessAborted
 } from '../arguments.ts'
 import type { DelayedMessage } from '../delayed/delayed-message.ts'
@@ -232,9 +233,7 @@ function checkOptions (options: TransactionOptions): void {
   if (typeof group !== 'string' || !groupPattern.test(group) || group.length >= nameBytesMax) {
     throw invalidArgument('group', group, 'a name of letters, digits, dot, underscore and hyphen')
   }
-  if (
-    !Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string' || topic === '')
-  ) throw invalidArgument('topics', topics, "a list of names, such as ['orders']")
+  requireTopics(topics)
   if (typeof listener?.executeLocalTransaction !== 'function' || typeof listener.checkLocalTransaction !== 'function') {
     throw invalidArgument(
       'listener',

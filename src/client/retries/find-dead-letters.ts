@@ -13,7 +13,7 @@ const topicsAtOnce = 1000
 
 /** By topic and group. */
 export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> {
-  const topics = (await cluster.topics(null)).filter(({ internal }) => !internal)
+  const topics = await cluster.userTopics()
   const found: RetryNames[] = []
   while (topics.length > 0) {
     const resources = topics.splice(0, topicsAtOnce).map(({ name: resourceName }) => ({

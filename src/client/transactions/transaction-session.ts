@@ -31,6 +31,7 @@ import { idsOf, InputDeletedError, type TopicIds, topicsOf } from '../consumer/t
 import { unknownMsMax } from '../cluster/topic-router.ts'
 import type { ProducerSequence } from '../producer/producer-sequence.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
+import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 
 export interface TransactionIdentity extends ProducerIdentity {
   readonly version: 1 | 2
@@ -211,10 +212,7 @@ export class TransactionSession {
     partitions: ReadonlyArray<{ readonly topic: string, readonly partition: number }>
   ): Promise<void> {
     const { transactionalId } = this.#options
-    const topics = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([name, same]) => ({
-      name,
-      partitions: same.map(({ partition }) => partition)
-    }))
+    const topics = byTopic(partitions, ({ partition }) => partition)
     await this.#coordinator.ask(async connection => {
       const answer = await connection.ask(addPartitionsToTxn, 3, { transactionalId, producerId, producerEpoch, topics })
       const codes = answer.topics.flatMap(({ partitions }) => partitions).map(({ errorCode }) => errorCode).filter(
@@ -240,14 +238,7 @@ export class TransactionSession {
         )
       )
     }
-    const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, same]) => ({
-      name,
-      partitions: same.map(({ partition, offset, metadata = '' }) => ({
-        index: partition,
-        committedOffset: offset,
-        committedMetadata: metadata
-      }))
-    }))
+    const topics = byTopic(offsets, committedPartition)
     const request = {
       transactionalId,
       groupId,
