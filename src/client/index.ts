@@ -85,7 +85,7 @@ export type { RingMQErrorCode } from './errors/error.ts'
 export type { ErrorName } from '../base/domain/error-code.ts'
 export type { BrokerInfo } from './cluster/cluster.ts'
 export type { GroupMember, GroupOffset, GroupSummary } from './admin/group-admin.ts'
-export type { Isolation } from './reader/isolation.ts'
+export type { Isolation } from './cluster/isolation.ts'
 export type { SerializerOptions, Serializers } from './producer/serializers.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

@@ -1,7 +1,7 @@
 /** Puts a client's parts together: one pool of connections and one memory of topics below all of them. */
 import { cryptoChance, uuidHex } from '../base/prng.ts'
 import { delayedProduce } from '../protocol/apis/delayed-produce.ts'
-import { Admission } from './producer/admission.ts'
+import { Admission } from './admission.ts'
 import { Cluster, type ClusterOptions } from './cluster/cluster.ts'
 import { type BeginWork, ConsumerLoop, type ConsumerLoopOptions } from './consumer/consumer-loop.ts'
 import { type Handlers, Runs, type RunSignals } from './runs.ts'

@@ -1,5 +1,5 @@
 /** The calls of a queue that wait for its storage. Their memory is bounded, and a stop waits for them or fails them. */
-import { Admission } from '../client/producer/admission.ts'
+import { Admission } from '../client/admission.ts'
 
 export class StorageCalls {
   readonly #admission = new Admission()

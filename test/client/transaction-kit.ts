@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { parseAddress } from '../../src/base/address.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { Connection } from '../../src/client/cluster/connection.ts'
-import type { Isolation } from '../../src/client/reader/isolation.ts'
+import type { Isolation } from '../../src/client/cluster/isolation.ts'
 import { type FetchedBatches, messagesIn, readBatches } from '../../src/client/reader/topic-reader.ts'
 import { batchBytesOf, codecOf, isControl } from '../../src/record/record-batch.ts'
 

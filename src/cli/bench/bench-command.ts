@@ -8,7 +8,7 @@ import { parseBroker, type Session } from '../client-session.ts'
 import { CliError } from '../failure.ts'
 import { printJson } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
-import { StopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
 import { Table } from '../terminal/table.ts'
 
 interface Subject {

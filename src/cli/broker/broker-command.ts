@@ -18,7 +18,7 @@ import type { Broker } from '../../broker/broker.ts'
 import { collectStartGarbage } from '../../runtime/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { onStopSignal } from '../stop-signal.ts'
+import { onStopSignal } from '../terminal/stop-signal.ts'
 import { version } from '../../base/package-version.ts'
 import { programName } from '../command-line.ts'
 

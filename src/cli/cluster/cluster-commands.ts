@@ -10,7 +10,7 @@ import { printLine, say } from '../terminal/output.ts'
 import { type Move, planAdd, type PlanBroker, planDrain, PlanError } from './reassignment-plan.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
-import { waitUntilNone } from '../wait.ts'
+import { waitUntilNone } from './wait.ts'
 
 export interface ClusterFlags extends ClientFlags {
   readonly to?: string

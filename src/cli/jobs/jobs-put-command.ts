@@ -9,7 +9,7 @@ import { noteEncoding, openFile, readBytes } from '../terminal/input.ts'
 import { checkOwnId, checkTubes, type JobsFlags, parseJobSpan, parsePriority } from './job-arguments.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote } from '../terminal/output.ts'
-import { StopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 
 /** Stored together, or none of them. */

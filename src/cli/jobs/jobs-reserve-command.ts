@@ -6,7 +6,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { checkTubes, type JobsFlags, parseJobSpan } from './job-arguments.ts'
 import { jobAsJson } from './jobs-view.ts'
 import { printNote } from '../terminal/output.ts'
-import { StopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
 import { refuse, spanAsText } from '../terminal/times.ts'
 import { commandLine } from '../command-line.ts'
 

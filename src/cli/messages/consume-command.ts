@@ -7,7 +7,7 @@ import type { Session } from '../client-session.ts'
 import { type ConsumeFlags, findRange } from './consume-range.ts'
 import { messageAsJson, printNote } from '../terminal/output.ts'
 import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
-import { onStopSignal } from '../stop-signal.ts'
+import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 

@@ -1,7 +1,7 @@
 /** What `consume` reads: partitions, the first offset and the end of each, and which messages, as the flags say it. */
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
-import { type Isolation, isolationLevels } from '../../client/reader/isolation.ts'
+import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'

@@ -13,7 +13,7 @@ import { LineSplitter } from '../terminal/lines.ts'
 import { printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
-import { StopSignal } from '../stop-signal.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
 
 const lineBytesMax = 64 * 2 ** 20
 

@@ -13,7 +13,7 @@ import { BrokerError, check, checkTopic, topicError } from '../errors/broker-err
 import { Connection, type ConnectionOptions, defaultClientId } from './connection.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
-import { type Isolation, isolationLevels } from '../reader/isolation.ts'
+import { type Isolation, isolationLevels } from './isolation.ts'
 
 export interface PartitionInfo {
   /** The number of the partition, from 0. */

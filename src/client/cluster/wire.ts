@@ -5,8 +5,8 @@ import { produce } from '../../protocol/apis/produce.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'
-import { type Isolation, isolationLevels } from '../reader/isolation.ts'
-import type { TopicIds } from '../consumer/topic-ids.ts'
+import { type Isolation, isolationLevels } from './isolation.ts'
+import type { TopicIds } from './topic-ids.ts'
 
 const produceVersion = 9
 const fetchVersions = { byName: 12, byId: 13 }

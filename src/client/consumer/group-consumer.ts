@@ -7,7 +7,7 @@ import { requireWhole } from './consumer-options.ts'
 import { type CloseOptions, Runs, type RunOptions, type RunSignals } from '../runs.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Place } from '../reader/find-offsets.ts'
-import type { Isolation } from '../reader/isolation.ts'
+import type { Isolation } from '../cluster/isolation.ts'
 import type { OpenClient } from '../open-client.ts'
 import { type ReadFrom, startOf } from '../reader/reader.ts'
 

@@ -1,7 +1,7 @@
 /** Lists the pending messages of a topic: pages of all its partitions, put in the order in which they are due. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
-import type { Admission } from '../producer/admission.ts'
+import type { Admission } from '../admission.ts'
 import { askPartition, type PartitionAnswer } from '../cluster/partition-request.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { retrying } from '../deadlines.ts'

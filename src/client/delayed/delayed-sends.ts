@@ -1,6 +1,6 @@
 /** Sends the messages of `producer.send` that have a `delay`, and knows which of them have no response yet. */
 import { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
-import type { Admission } from '../producer/admission.ts'
+import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import { parseMessageId } from './message-id.ts'

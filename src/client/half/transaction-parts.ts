@@ -1,6 +1,6 @@
 /** What a TransactionProducer does at the brokers: stores half messages, decides them, and answers the checks of its group. */
 import { halfPrepare } from '../../protocol/apis/half-prepare.ts'
-import type { Admission } from '../producer/admission.ts'
+import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
 import type { DelayedMessage } from '../delayed/delayed-message.ts'
 import type { DelayedMessages } from '../delayed/delayed-messages.ts'

@@ -1,6 +1,6 @@
 /** Writes messages of groups, each to the partition of its group. */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { Admission } from '../producer/admission.ts'
+import type { Admission } from '../admission.ts'
 import { GroupSlots } from './group-slots.ts'
 import type { RawSend, SentMessage } from '../producer/message-to-send.ts'
 import { allSent, sizeOf } from '../producer/message-writer.ts'

@@ -1,6 +1,6 @@
 /** Puts messages into the batches of their partitions, in the order in which they are sent. */
 import { systemClock } from '../../base/clock.ts'
-import type { Admission } from './admission.ts'
+import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'

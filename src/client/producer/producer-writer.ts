@@ -1,5 +1,5 @@
 /** What a producer sends without a transaction. Each partition has a writer of its own. */
-import type { Admission } from './admission.ts'
+import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import { DelayedSends } from '../delayed/delayed-sends.ts'
 import { Lanes } from './accumulator.ts'

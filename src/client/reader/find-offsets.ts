@@ -1,7 +1,7 @@
 /** Where in partitions something begins. */
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
-import type { Isolation } from './isolation.ts'
+import type { Isolation } from '../cluster/isolation.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
 
 /** `time`: the first message from then on, in milliseconds since 1970; where there is none yet, the next one. */

@@ -18,10 +18,10 @@ import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retryDelayMs, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { RingMQError } from '../errors/error.ts'
-import type { Isolation } from './isolation.ts'
+import type { Isolation } from '../cluster/isolation.ts'
 import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
-import { idOf, type TopicIds } from '../consumer/topic-ids.ts'
+import { idOf, type TopicIds } from '../cluster/topic-ids.ts'
 import { type FetchedPartition, fetchTopics } from '../cluster/wire.ts'
 
 export interface PartitionStart extends AssignedPartition {

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { FetchedBatches } from './fetched-messages.ts'
-import type { Isolation } from './isolation.ts'
+import type { Isolation } from '../cluster/isolation.ts'
 import { PartitionFetcher } from './partition-fetcher.ts'
 
 export { type DamagedBatch, endOf, type FetchedBatches, messagesIn, type ReceivedMessage } from './fetched-messages.ts'

@@ -1,5 +1,5 @@
 /** What the work of a transaction sends: in batches for each partition, in order, until the first failure. */
-import type { Admission } from '../producer/admission.ts'
+import type { Admission } from '../admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
 import { checkTopic } from '../errors/broker-error.ts'

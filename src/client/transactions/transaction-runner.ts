@@ -1,7 +1,7 @@
 /** Runs the transactions of one transactional id, of which only one at a time can be open: work, then commit or abort. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { systemClock } from '../../base/clock.ts'
-import type { Admission } from '../producer/admission.ts'
+import type { Admission } from '../admission.ts'
 import { unlessAborted } from '../arguments.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { beforeDeadline } from '../deadlines.ts'

@@ -6,7 +6,7 @@ import { type ConsumedMessage, type RetriedMessage, RingMQError } from '../../..
 import { until } from '../../until.ts'
 import { group, openNumbers } from '../consumer-kit.ts'
 import { run } from '../retries/kit.ts'
-import { type EndedSpan, startSdk } from '../span-kit.ts'
+import { type EndedSpan, startSdk } from './span-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
 t.setTimeout(600_000)

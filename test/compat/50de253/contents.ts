@@ -1,5 +1,5 @@
 /** What brokers hold, as their clients see it. The release's answer is stored beside its folders. */
-import type { Isolation } from '../../../src/client/reader/isolation.ts'
+import type { Isolation } from '../../../src/client/cluster/isolation.ts'
 import type { ConsumedMessage, RingMQ } from '../../../src/index.ts'
 import { describeTransactions } from '../../../src/protocol/apis/describe-transactions.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'

@@ -1,0 +1,140 @@
+/** `ringmq bench`: its examples, what it finds out about a broker, and what it leaves behind. */
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
+import t from 'tap'
+import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
+import { metadata } from '../../../src/protocol/apis/metadata.ts'
+import { Counted, sharedCounts, ThreadCounts } from '../../../src/cli/bench/counts.ts'
+import { freePort } from '../../ports.ts'
+import { examples } from '../help-examples.ts'
+import { type Output, runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+const broker = await openBroker(t, { jobsPort: await freePort() })
+process.env.RINGMQ_BROKER = broker.address
+const run = async (line: string): Promise<Output> => await runHere(t, line.split(' '))
+
+for (const line of examples(/^bench /)) {
+  t.test(line, async t => {
+    // They measure for ten seconds and more as they stand.
+    const [, work] = line.split(' ')
+    const { code, stdout } = await run(
+      `${line} --duration 1s${work === 'jobs' ? ` --jobs-port ${broker.jobsPort}` : ''}`
+    )
+    t.equal(code, 0)
+    t.match(stdout, /127\.0\.0\.1/)
+  })
+}
+
+t.test('two brokers are compared, and nothing stays there', async t => {
+  const other = await openBroker(t)
+  const { code, stdout } = await run(
+    `bench produce --duration 1s --rounds 1 --batch 10 --size 50 --compression lz4 --json --compare ${other.address}`
+  )
+  t.equal(code, 0)
+  const { results, ratio } = JSON.parse(stdout)
+  t.same(results.map(({ broker }: { broker: string }) => broker), [broker.address, other.address])
+  for (const { messagesPerSecond, bytesPerSecond, p50Ms, p99Ms, cores, messagesPerCore } of results) {
+    t.ok(messagesPerSecond > 0 && cores > 0 && messagesPerCore > 0)
+    t.equal(Math.round(bytesPerSecond / messagesPerSecond), 50)
+    t.ok(p50Ms > 0 && p50Ms <= p99Ms)
+  }
+  t.equal(ratio.messagesPerSecond, results[0].messagesPerSecond / results[1].messagesPerSecond)
+  for (const one of [broker, other]) {
+    t.same(
+      (await (await openClient(t, one)).call(metadata, 12, { topics: null })).topics.filter(({ isInternal }) =>
+        !isInternal
+      ),
+      []
+    )
+  }
+})
+
+t.test('it ends as soon as it can', async t => {
+  // Two requests a minute: their turns are not waited for.
+  t.equal((await run('bench latency --rate 1 --partitions 1 --duration 1s')).code, 0)
+  const { code, stderr } = await run(`bench jobs --duration 1h --jobs-port ${await freePort()}`)
+  t.equal(code, 5)
+  t.match(stderr, /ECONNREFUSED|nothing listens/)
+})
+
+t.test('consume counts the bytes of values, and ends with the smallest batches, too', async t => {
+  const { results: [{ bytesPerSecond, messagesPerSecond }] } = JSON.parse(
+    (await run('bench consume --duration 1s --size 10 --batch 1 --json')).stdout
+  )
+  t.equal(Math.round(bytesPerSecond / messagesPerSecond), 10)
+})
+
+t.test('a broker with many threads takes requests that are larger than their share of 64 MiB', async t => {
+  const many = await openBroker(t, {
+    dataDir: await temporaryFolder(t),
+    threads: 8,
+    threadAddresses: true,
+    logFlush: 'os'
+  })
+  const { code, stderr } = await run(
+    `bench produce --broker ${many.address} --duration 1s --size 20MiB --partitions 1 --in-flight 1 --rate 2 --timeout 60s`
+  )
+  t.same([code, stderr], [0, ''])
+})
+
+t.test('a port of another protocol gets no topic', async t => {
+  const { code, stderr } = await run(`bench produce --broker 127.0.0.1:${broker.jobsPort} --timeout 1s`)
+  t.not(code, 0)
+  t.notMatch(stderr, 'may be left')
+})
+
+t.test('a connection that is cut during the run is named in words', async t => {
+  const proxy = createServer(client => {
+    const server = connect(broker.jobsPort, '127.0.0.1')
+    pipeline(client, server, client, () => {})
+    client.on('data', bytes => {
+      if (bytes.includes('delete ')) client.destroy()
+    })
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => proxy.close())
+  t.match(await run(`bench jobs --duration 1h --jobs-port ${(proxy.address() as AddressInfo).port}`), {
+    code: 5,
+    stderr: /failed during the run/
+  })
+})
+
+t.test('what cannot be measured is refused in words', async t => {
+  for (
+    const [line, problem] of [
+      ['produce --threads 0', '--threads: "0" is not allowed; allowed: a whole number from 1 to 64'],
+      ['produce --duration 5', '--duration: "5" is not allowed; allowed: a duration such as 30m, 1h or PT1H'],
+      ['produce --compare []', '--compare: "[]" is not allowed; allowed: HOST:PORT'],
+      ['jobs --jobs-port none', '--jobs-port: "none" is not allowed; allowed: a whole number from 1 to 65535'],
+      ['latency --size 4', '--size: "4" is not allowed; allowed: a size from 8 bytes to 64MiB'],
+      [
+        'produce --size 10MiB --batch 1000',
+        '--batch: "1000" is not allowed; allowed: at most 6 messages of this --size, which are 64MiB'
+      ],
+      ['produce --replicas 3 --duration 1s', '3 replicas need as many brokers']
+    ] as const
+  ) {
+    const { code, stderr } = await run(`bench ${line}`)
+    t.not(code, 0)
+    t.ok(stderr.includes(problem), stderr)
+  }
+})
+
+t.test('latencies are those of a sorted list, nearly', async t => {
+  const shared = sharedCounts(2)
+  const threads = [new ThreadCounts(shared, 0), new ThreadCounts(shared, 1)]
+  threads[0]!.add(7, 70, 5000)
+  const before = Counted.now(shared)
+  const latencies = Array.from({ length: 1000 }, (_, i) => 0.05 * 1.01 ** i)
+  for (const [i, latency] of latencies.entries()) threads[i % 2]!.add(2, 10, latency)
+  const counted = Counted.now(shared).since(before)
+  t.same([counted.messages, counted.bytes], [2000, 10_000])
+  for (const share of [0.001, 0.5, 0.99, 0.999]) {
+    const exact = latencies[Math.ceil(share * latencies.length) - 1]!
+    t.ok(Math.abs(counted.latency(share) / exact - 1) < 0.02, `${share}: ${counted.latency(share)}, ${exact}`)
+  }
+  t.equal(Counted.now(sharedCounts(1)).latency(0.5), 0)
+})

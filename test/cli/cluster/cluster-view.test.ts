@@ -1,0 +1,38 @@
+import t from 'tap'
+import { statusAsText } from '../../../src/cli/cluster/cluster-view.ts'
+import type { ClusterStatus, Placed } from '../../../src/client/admin/cluster-admin.ts'
+
+const status = {
+  clusterId: 'c',
+  controllerId: 1,
+  term: 1,
+  highWatermark: 5,
+  featureLevel: 2,
+  brokers: [],
+  voters: [],
+  observers: []
+} as unknown as ClusterStatus
+const placed = (topic: string, internal: boolean, leader: number): Placed => ({
+  topic,
+  partition: 0,
+  internal,
+  replicas: [1, 2],
+  leader,
+  inSync: [1]
+})
+
+t.test('partitions of internal topics are counted apart, and listed where the user wants it', async t => {
+  const partitions = [placed('orders', false, 1), placed('__consumer_offsets', true, -1)]
+  const moving = [{ topic: '__consumer_offsets', partition: 0, target: [3], adding: [3], removing: [] }]
+  const counted = statusAsText(status, partitions, moving)
+  t.match(
+    counted,
+    /\n1 partition: 0 without a leader, 1 under-replicated, 0 moving\n1 partition of internal topics: 1 without a leader, 1 under-replicated, 1 moving \(--internal lists them\)\n/
+  )
+  t.notMatch(counted, /__consumer_offsets/)
+  t.match(
+    statusAsText(status, partitions, moving, true),
+    /1 moving\n[\s\S]*under-replicated partitions\n[\s\S]*│ __consumer_offsets │[\s\S]*moving partitions\n[\s\S]*│ __consumer_offsets │/
+  )
+  t.notMatch(statusAsText(status, partitions.slice(0, 1), []), /internal/)
+})

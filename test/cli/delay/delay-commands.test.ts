@@ -1,0 +1,167 @@
+/** The delay commands, before a broker whose date the test moves. */
+import t from 'tap'
+import { openBroker } from '../../broker/kit.ts'
+import { type Output, runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+const broker = await openBroker(t, { clock: 'manual' })
+const run = async (...args: string[]): Promise<Output> =>
+  await runHere(t, ['delay', ...args, '--broker', broker.address])
+const send = async (...args: string[]): Promise<string> => {
+  const { code, stdout, stderr } = await run('send', '--topic', 'orders', '--message', 'x', '--json', ...args)
+  if (code !== 0) throw new Error(stderr)
+  return JSON.parse(stdout).id
+}
+
+t.test('a message from its sending to its delivery', async t => {
+  t.match(await run('stats'), { code: 0, stdout: /^there are no delayed messages yet; send one with: .*delay send/ })
+  const sent = await run(
+    'send',
+    '--topic',
+    'orders',
+    '--message',
+    'check payment',
+    '--after',
+    '30m',
+    '--header',
+    'a=b=c',
+    '--own-id',
+    'order 17'
+  )
+  t.match(sent, { code: 0, stdout: /^[0-9a-f]{8}-0-0 \(order 17\) is due at \d{4}-.*Z \(in (29|30)m.*\)\n$/ })
+  const id = sent.stdout.split(' ')[0]!
+  for (const name of [[id], ['--topic', 'orders', '--own-id', 'order 17']]) {
+    t.match(await run('query', ...name), { code: 0, stdout: sent.stdout.split(' (in')[0] })
+  }
+  t.match(await run('list', '--topic', 'orders'), {
+    code: 0,
+    stdout: new RegExp(`│ id +│ own id +│ due +│ +│ size +│\n[^]*│ ${id} │ order 17 │ \\d{4}-`)
+  })
+  t.match((await run('stats')).stdout, /│ orders │ 1 +│ \d+ B +│ in \d+m.* │ 0 +│ 0 +│ 0 +│/)
+  t.match(await run('why', id), { code: 0, stdout: /is due at .*\n {2}topic orders, partition 0, led by broker 1\n$/ })
+
+  await broker.clock.advance('30m')
+  t.match(await run('query', id), { code: 0, stdout: `${id} was delivered: orders, partition 0, offset 2\n` })
+  t.match(await run('why', id), {
+    code: 0,
+    stdout: /was delivered.*\n.*\n {2}created at .*Z\n {2}delivered at .*Z, (29|30)m.* later\n$/
+  })
+  t.match(await run('cancel', id), {
+    code: 7,
+    stdout: '',
+    stderr: `ringmq: 1 message cannot be cancelled: ${id} was delivered: orders, partition 0, offset 2\n`
+  })
+  t.match(await run('list', '--topic', 'orders'), { code: 0, stdout: 'no message of orders waits\n' })
+  t.match((await run('stats', '--topic', 'orders')).stdout, /│ 0 +│ 0 +│ 0 B +│ - +│ 1 +│/)
+})
+
+t.test('messages get another time, or are cancelled', async t => {
+  const ids = [
+    await send('--level', '2h'),
+    await send('--level', '18'),
+    await send('--at', '2100-01-01').catch(error => String(error))
+  ]
+  t.match(ids[2], /ringmq\.delay\.max/)
+  t.match(await run('reschedule', ids[0]!, '--after', '1h', '--json'), { code: 0, stdout: /"state": "waiting"/ })
+  t.match(await run('reschedule', ids[0]!, '--at', new Date(broker.clock.now + 5000).toISOString()), {
+    code: 0,
+    stdout: /\n$/
+  })
+  await broker.clock.advance('5s')
+  t.match(await run('cancel', ids[0]!, ids[1]!), {
+    code: 7,
+    stdout: `${ids[1]} was cancelled\n`,
+    stderr: /1 message cannot be cancelled: .* was delivered/
+  })
+  t.match(await run('reschedule', `${ids[0]}99`, '--after', '1h'), {
+    code: 7,
+    stderr: /1 message cannot be rescheduled: .* is not known/
+  })
+  t.match(await run('query', ids[1]!, ids[0]!), { code: 0, stdout: /was cancelled\n.* was delivered.*\n$/ })
+})
+
+t.test('a topic that a message makes is named, as its name may be misspelt', async t => {
+  t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--after', '1h'), {
+    code: 0,
+    stdout: /is due/,
+    stderr: 'there was no topic ordres: the broker made it\n'
+  })
+  t.match(await run('send', '--topic', 'ordres', '--message', 'x', '--after', '1h'), { code: 0, stderr: '' })
+})
+
+t.test('a list ends at its count, and says so', async t => {
+  const dueAt = async (day: string): Promise<string> =>
+    await send('--at', `${new Date(broker.clock.now + Number(day) * 86_400_000).toISOString()}`)
+  const ids = [await dueAt('3'), await dueAt('1'), await dueAt('2')]
+  const list = await run('list', '--topic', 'orders', '--count', '2', '--json')
+  t.same(JSON.parse(list.stdout).map(({ id }: { id: string }) => id), [ids[1], ids[2]])
+  t.match(list.stderr, /^there are more; .*delay stats --topic orders/)
+  const day = new Date(broker.clock.now + 2.5 * 86_400_000).toISOString()
+  t.same(
+    JSON.parse((await run('list', '--topic', 'orders', '--from', day, '--json')).stdout).map(({ id }: { id: string }) =>
+      id
+    ),
+    [ids[0]]
+  )
+  t.equal(JSON.parse((await run('list', '--topic', 'orders', '--until', day, '--json')).stdout).length, 2)
+})
+
+t.test('why a message is not there', async t => {
+  const prefix = (await send('--level', '1')).slice(0, 8)
+  await runHere(t, ['produce', '--topic', 'plain', '--message', 'now', '--broker', broker.address])
+  const plain = (await runHere(t, ['list-topics', '--json', '--broker', broker.address])).stdout
+  const plainId = JSON.parse(plain).find(({ name }: { name: string }) => name === 'plain').id.slice(0, 8)
+  const cases: ReadonlyArray<[id: string, line: RegExp]> = [
+    ['00000000-0-1', /no topic whose id begins with 00000000: it was deleted/],
+    [`${prefix}-7-1`, /topic orders has partitions 0 to 0, not 7/],
+    [`${prefix}-0-99999`, /no message has had this id yet: the partition ends at offset \d+/],
+    [`${plainId}-0-0`, /at this offset there is a message that was not delayed/]
+  ]
+  for (const [id, line] of cases) {
+    t.match(await run('why', id), { code: 0, stdout: new RegExp(`^${id} is not known\n[^]*${line.source}`) })
+  }
+  t.match(
+    (await run('why', '--topic', 'orders', '--own-id', 'nobody')).stdout,
+    /^no message of orders with the own id nobody waits\n {2}an own id finds its message only while that waits/
+  )
+})
+
+t.test('wrong words are explained', async t => {
+  const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
+    [['send', '--topic', 'orders', '--after', '5s'], /no text given; use --message/],
+    [['send', '--message', 'x', '--after', '5s'], /no topic named/],
+    [['send', '--topic', 'orders', '--message', 'x'], /one of: --after DURATION, --at TIME, --level LEVEL/],
+    [
+      ['send', '--topic', 'orders', '--message', 'x', '--after', '5s', '--own-id', ''],
+      /ownId: "" is not allowed; allowed: a text of 1 to 255 bytes/
+    ],
+    [
+      ['send', '--topic', 'orders', '--message', 'x', '--after', '5'],
+      /--after: "5" is not allowed; allowed: a duration/
+    ],
+    [['send', '--topic', 'orders', '--message', 'x', '--at', 'noon'], /--at: "noon" /],
+    [
+      ['send', '--topic', 'orders', '--message', 'x', '--level', '19'],
+      /--level: "19" is not allowed; allowed: 1 to 18, or one of 1s/
+    ],
+    [
+      ['send', '--topic', 'orders', '--message', 'x', '--level', '1', '--header', 'a'],
+      /--header: "a" is not allowed; allowed: NAME=VALUE/
+    ],
+    [['query'], /no message named/],
+    [['query', 'order-17'], /"order-17" is no id of a delayed message.*--topic NAME --own-id order-17/],
+    [['cancel', '--own-id', 'x'], /no topic named/],
+    [['reschedule', '00000000-0-0'], /either --after DURATION or --at TIME/],
+    [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]
+  ]
+  for (const [args, stderr, code = 2] of cases) {
+    t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))
+  }
+})
+
+t.test('text of users stays text', async t => {
+  const id = await send('--level', '2h', '--own-id', 'a\nb\x1b[31m')
+  t.match(await run('query', id), { stdout: /\(a\\u\{a\}b\\u\{1b\}\[31m\)/ })
+  t.match(await run('list', '--topic', 'orders'), { stdout: /│ a\\u\{a\}b\\u\{1b\}\[31m │/ })
+})

@@ -1,0 +1,233 @@
+/** The jobs commands, before a broker that runs. */
+import t from 'tap'
+import { openBroker } from '../../broker/kit.ts'
+import { type Output, runHere } from '../in-process.ts'
+import { ringmq, type Run, startRingmq } from '../kit.ts'
+
+t.setTimeout(600_000)
+
+const broker = await openBroker(t, { clock: 'manual' })
+const to = ['--broker', broker.address]
+const run = async (...args: string[]): Promise<Output> => await runHere(t, ['jobs', ...args, ...to])
+/** In a process of its own, for what reads stdin, or writes bytes to stdout. */
+const start = async (args: readonly string[], options: Parameters<typeof ringmq>[1] = {}): Promise<Run> =>
+  await ringmq(['jobs', ...args, ...to], options)
+const put = async (...args: string[]): Promise<string> => {
+  const { code, stdout, stderr } = await run('put', ...args)
+  if (code !== 0) throw new Error(stderr)
+  return stdout.trim()
+}
+const counts = async (tube: string): Promise<object> => JSON.parse((await run('stats', tube, '--json')).stdout)
+
+t.test('an operator sees what is in tubes', async t => {
+  t.match(await run('stats'), { code: 0, stdout: /^there are no jobs; put one with: .*jobs put TUBE TEXT/ })
+  t.same(JSON.parse((await run('stats', '--json')).stdout), [])
+  const id = await put('letters', 'welcome anna\nand goodbye')
+  const later = await put('letters', 'later', '--delay', '5m', '--priority', '7', '--ttr', '90s')
+  t.match((await run('stats')).stdout, /│ letters │ 1 +│ 1 +│ 0 +│ 0 +│ 0 +│ - +│/)
+  t.match(
+    (await run('peek', 'letters')).stdout,
+    new RegExp(
+      `│ ${id} +│ ready +│ .* │ 0 +│ 1024 +│ 24 B │ welcome anna\\\\u{a}and goodbye │\n.*│ ${later} +│ delayed for (5m|4m 59s) │ .* │ 7 `
+    )
+  )
+  t.match(await run('peek', id), {
+    code: 0,
+    stdout: new RegExp(
+      `^job ${id} {2}tube letters {2}ready {2}.*time to run 1m {2}24 B\n {2}welcome anna\n {2}and goodbye\n$`
+    )
+  })
+  t.match(JSON.parse((await run('peek', later, '--json')).stdout), {
+    id: Number(later),
+    tube: 'letters',
+    state: 'delayed',
+    priority: 7,
+    ttrMs: 90_000,
+    attempts: 0,
+    body: 'later'
+  })
+  t.match(await run('peek', 'letters', '--state', 'buried'), { code: 0, stdout: 'tube letters has no buried jobs\n' })
+  t.match(await run('peek', '9999'), { code: 4, stderr: 'ringmq: there is no job 9999\n' })
+  t.match(await run('stats', 'leters'), {
+    code: 4,
+    stdout: '',
+    stderr: /tube leters has no jobs and no workers; did you mean letters\?; see .*jobs stats/
+  })
+})
+
+t.test('jobs are buried, kicked and deleted by their ids', async t => {
+  const [a, b] = [await put('repairs', 'a'), await put('repairs', 'b')]
+  t.match(await run('bury', a, b), { code: 0, stdout: `job ${a} was buried\njob ${b} was buried\n` })
+  t.match(await counts('repairs'), { ready: 0, buried: 2 })
+  t.match(await run('kick', 'repairs', '--count', '1'), {
+    code: 0,
+    stdout: '1 buried job of tube repairs is ready again\n'
+  })
+  t.match(await run('kick', '--id', b), { code: 0, stdout: `job ${b} was kicked\n` })
+  t.match(await run('kick', '--id', b), {
+    code: 7,
+    stdout: '',
+    stderr: `ringmq: 1 job cannot be kicked: job ${b} is ready\n`
+  })
+  t.match(await run('delete', a, b, '9999'), {
+    code: 7,
+    stdout: `job ${a} was deleted\njob ${b} was deleted\n`,
+    stderr: 'ringmq: 1 job cannot be deleted: there is no job 9999\n'
+  })
+})
+
+t.test('jobs that are not shown are counted', async t => {
+  for (const text of ['a', 'b', 'c']) await put('several', text)
+  await put('several', 'd', '--delay', '1h')
+  const peeked = await run('peek', 'several', '--count', '1', '--json')
+  t.match(JSON.parse(peeked.stdout).map(({ body }: { body: string }) => body), ['a', 'd'])
+  t.match(peeked.stderr, /^there are 2 more; see up to 1000 of each state with --count N\n$/)
+  t.match(await run('peek', 'several', '--state', 'ready'), { code: 0, stderr: '' })
+})
+
+t.test('kicking a tube leaves delayed jobs alone', async t => {
+  await put('reminders', 'x', '--delay', '1h')
+  t.match(await run('kick', 'reminders'), { code: 0, stdout: 'tube reminders has no buried jobs\n' })
+  t.match(await counts('reminders'), { ready: 0, delayed: 1 })
+})
+
+t.test('a pause ends by itself, or at once', async t => {
+  await put('paused', 'x')
+  t.match(await run('pause', 'paused', '5m'), {
+    code: 0,
+    stdout: /^tube paused is paused until \d{4}-.*Z \(in 5m\); end this with: .*jobs pause paused 0 --broker/
+  })
+  t.match((await run('stats', 'paused')).stdout, /│ \d{4}-.*Z \(in .*m.*\) │/)
+  t.match(await start(['reserve', 'paused', '--wait-timeout', '0']), { code: 6, stderr: 'ringmq: no job is ready\n' })
+  t.match(await run('pause', 'paused', '0'), { code: 0, stdout: 'tube paused is not paused\n' })
+  t.match(await counts('paused'), { ready: 1, pauseLeftMs: 0 })
+  t.match(await run('pause', 'nowhere', '5m'), { code: 4, stderr: /tube nowhere has no jobs and no workers/ })
+})
+
+t.test('each line of stdin or of a file is a job, or all of it', async t => {
+  const lines = await start(['put', 'lines'], { input: 'one\n\nthree' })
+  t.equal(lines.code, 0, lines.stderr)
+  t.match(lines.stdout.toString(), /^\d+\n\d+\n\d+\n$/)
+  t.match(await start(['reserve', 'lines', '--count', '10', '--wait-timeout', '0']), {
+    code: 0,
+    stdout: Buffer.from('one\n\nthree\n')
+  })
+
+  const directory = t.testdir({ 'photos.txt': 'a\nb\n' })
+  t.equal(
+    (await start(['put', 'lines', '--file', 'photos.txt', '--json'], { cwd: directory })).stdout.toString().split('\n')
+      .map(line => line === '' ? 'end' : JSON.parse(line).isNew).join(),
+    'true,true,end'
+  )
+  const bytes = Buffer.from([0, 255, 10, 13, 10])
+  const id = (await start(['put', 'bytes', '--whole'], { input: bytes })).stdout.toString().trim()
+  t.equal(JSON.parse((await run('peek', id, '--json')).stdout).bodyBase64, bytes.toString('base64'))
+  t.match((await run('peek', id)).stdout, /\n {2}\(no text; see it with --json\)\n$/)
+})
+
+t.test('a job with an own id is put once', async t => {
+  const id = await put('orders', 'x', '--own-id', 'order 17')
+  t.match(await run('put', 'orders', 'y', '--own-id', 'order 17'), {
+    code: 0,
+    stdout: `${id}\n`,
+    stderr: `job ${id} has the own id order 17 already; no other one was put\n`
+  })
+  t.match(await run('put', 'orders', 'y', '--own-id', 'order 17', '--json'), {
+    code: 0,
+    stdout: `{"id":${id},"isNew":false}\n`,
+    stderr: ''
+  })
+})
+
+t.test('a worker in a script keeps its job, and says what became of it', async t => {
+  const id = await put('scripts', 'x')
+  const job = JSON.parse((await start(['reserve', 'scripts', '--then', 'keep', '--json'])).stdout.toString())
+  t.match(job, { id: Number(id), tube: 'scripts', attempts: 1, body: 'x' })
+  const token = ['--token', String(job.token)]
+  t.match(await run('delete', id), {
+    code: 7,
+    stderr: new RegExp(`1 job cannot be deleted: a worker has job ${id}, for \\d+`)
+  })
+  t.match(await run('touch', id, ...token), { code: 0, stdout: `job ${id} was touched\n` })
+  t.match(await run('release', id, ...token, '--delay', '1m'), { code: 0, stdout: `job ${id} was released\n` })
+  t.match(await counts('scripts'), { ready: 0, delayed: 1, reserved: 0 })
+  t.match(await run('touch', id, ...token), {
+    code: 7,
+    stderr: new RegExp(`job ${id} is delayed, as its time to run was over`)
+  })
+})
+
+t.test('what becomes of a job that is printed', async t => {
+  const id = await put('outcomes', 'x')
+  const reserve = async (then: string): Promise<Run> => await start(['reserve', 'empty', 'outcomes', '--then', then])
+  t.match(await reserve('release'), { code: 0, stdout: Buffer.from('x\n') })
+  t.match(await counts('outcomes'), { ready: 1 })
+  t.match(await reserve('bury'), { code: 0, stdout: Buffer.from('x\n') })
+  t.match(await counts('outcomes'), { buried: 1 })
+  await run('kick', 'outcomes')
+  t.match(await reserve('keep'), {
+    code: 0,
+    stdout: Buffer.from('x\n'),
+    stderr: new RegExp(`^when this is done: .*jobs delete ${id} --token \\d+ --broker`)
+  })
+  t.match(await counts('outcomes'), { reserved: 1 })
+})
+
+t.test('a worker that is stopped while it waits leaves no job reserved', async t => {
+  const waiting = startRingmq(['jobs', 'reserve', 'quiet', ...to])
+  while (!(await run('stats', 'quiet', '--json')).stdout.includes('"waiting": 1')) {
+    t.equal(waiting.child.exitCode, null, waiting.stderr())
+  }
+  t.equal(await waiting.end('SIGINT'), 130)
+  t.equal(waiting.stderr(), 'ringmq: stopped\n')
+  await put('quiet', 'x')
+  t.match(await counts('quiet'), { ready: 1, reserved: 0, waiting: 0 })
+})
+
+t.test('a job that nobody could read is given back', async t => {
+  // More than a pipe holds.
+  await put('unread', 'x'.repeat(200_000))
+  t.equal((await start(['reserve', 'unread'], { script: '"$0" "$@" | true' })).code, 0)
+  t.match(await counts('unread'), { ready: 1, reserved: 0 })
+})
+
+t.test('wrong words are explained', async t => {
+  const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
+    [['put', 'x', 'text', '--file', 'y'], /a text excludes --file and --whole/],
+    [['put', 'x', '--own-id', 'y'], /--own-id is for one job/],
+    [
+      ['put', 'x', 'text', '--priority', '-1'],
+      /--priority: "-1" is not allowed; allowed: a whole number from 0 to 4294967295/
+    ],
+    [['put', 'x', 'text', '--delay', '5'], /--delay: "5" is not allowed; allowed: a duration/],
+    [['put', 'x', 'text', '--ttr', '0'], /--ttr: "0" is not allowed; allowed: a duration from 1ms to 3650d/],
+    [['put', 'x', 'text', '--delay', '3651d'], /--delay: "3651d" is not allowed; allowed: a duration from 0 to 3650d/],
+    [
+      ['put', 'x', 'text', '--own-id', 'ä'.repeat(128)],
+      /--own-id: ".*" is not allowed; allowed: a text of 1 to 255 bytes/
+    ],
+    [['put', '', 'text'], /"" is no name of a tube; allowed: 1 to 200 bytes/],
+    [['reserve', 'x', 'ä'.repeat(101)], /is no name of a tube/],
+    [['put', 'x', '--file', 'nowhere'], /cannot read nowhere/, 1],
+    [['reserve', 'x', '--then', 'forget'], /--then: "forget" is not allowed; allowed: delete, bury, release, keep/],
+    [['reserve', 'x', '--then', 'release', '--count', '2'], /the same job would come again/],
+    [['peek', 'x', '--state', 'lost'], /--state: "lost" is not allowed; allowed: ready, delayed, reserved or buried/],
+    [['delete', 'x'], /"x" is no id of a job, such as 17/],
+    [['release', '17'], /only the worker that has a job can do that; use --token TOKEN/],
+    [['touch', '17', '--token', 'x'], /--token: "x" is not allowed/],
+    [['pause', 'x', 'long'], /duration: "long" is not allowed/]
+  ]
+  for (const [args, stderr, code = 2] of cases) {
+    t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))
+  }
+  for (const args of [['put'], ['reserve'], ['peek'], ['kick'], ['delete'], ['pause', 'x']]) {
+    t.equal((await run(...args)).code, 2, args.join(' '))
+  }
+})
+
+t.test('text of users stays text', async t => {
+  const id = await put('a\nb', '\x1b[31m')
+  t.match(await run('stats'), { stdout: /│ a\\u\{a\}b +│/ })
+  t.match(await run('peek', id), { stdout: /tube a\\u\{a\}b .*\n {2}\\u\{1b\}\[31m\n$/ })
+  t.match(await run('peek', 'a\nb'), { stdout: /│ \\u\{1b\}\[31m │/ })
+})

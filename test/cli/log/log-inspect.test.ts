@@ -1,0 +1,131 @@
+/** log inspect, on the files of a broker that runs, has stopped, and was damaged. */
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { RingMQ, startBroker } from '../../../src/index.ts'
+import { openClient, temporaryFolder } from '../../broker/kit.ts'
+import { append, batchOf, createTopic } from '../../broker/requests.ts'
+import { type Output, runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+const dataDir = await temporaryFolder(t)
+const inspect = async (path: string, ...flags: string[]): Promise<Output> =>
+  await runHere(t, ['log', 'inspect', path, ...flags])
+
+const broker = await startBroker({ dataDir, port: 0, jobsPort: 0, threads: 1, loggingLevel: 'fatal' })
+t.teardown(async () => await broker.close())
+const client = await openClient(t, broker)
+const id = await createTopic(client, 'orders', 1, {
+  'ringmq.delay': 'true',
+  'segment.bytes': '65536',
+  'retention.ms': '-1'
+})
+const folder = join(dataDir, 'topics', `${id.replaceAll('-', '')}-0`)
+await append(
+  client,
+  'orders',
+  0,
+  batchOf([], {
+    records: [
+      { key: 'k', value: 'two\nlines', headers: [{ key: 'h', value: '\x1b[31m' }] },
+      { value: new Uint8Array([0xff, 0]) }
+    ],
+    timestamp: Date.UTC(2026, 0, 1)
+  })
+)
+const sdk = new RingMQ({ brokers: broker.address })
+await sdk.producer({ transactionalId: 'shop' }).transaction(async tx => {
+  await tx.send({ topic: 'orders', value: 'paid' })
+})
+await sdk.delayedProducer().produceDelayedAfter({ topic: 'orders', value: 'later' }, '1h')
+await sdk.close()
+
+t.test('a broker that runs', async t => {
+  const { code, stdout, stderr } = await inspect(folder, '--records')
+  t.same([code, stderr], [0, ''])
+  t.match(stdout, /^\S+00000000000000000000\.log {2}.*\n/)
+  t.match(
+    stdout,
+    /\n {2}\d+-\d+ +2026-01-01T00:00:00\.000Z +2 messages .* term 1\n {4}\d+ {2}2026-01-01T00:00:00\.000Z {2}key "k" {2}value "two\\nlines" {2}header "h" "\\u001b\[31m"\n {4}\d+ .* key null {2}value base64 \/wA=\n/
+  )
+  t.match(stdout, / 1 message .* producer \d+ epoch \d+ sequence 0 {2}transactional\n {4}\d+ .* value "paid"\n/)
+  t.match(stdout, / commit .*\n {4}\{"number":\d+,"coordinatorTerm":\d+\}\n/)
+  t.match(stdout, / pending-put .*\n {4}\{"entries":1\}\n/)
+  t.match(stdout, /\n\d+ batches, offsets 0 to \d+\n$/)
+  const lines = (await inspect(folder, '--json', '--records')).stdout.trim().split('\n').map(line => JSON.parse(line))
+  t.match(lines.find(({ kind }) => kind === 'messages'), {
+    position: Number,
+    codec: 'none',
+    recordCount: 2,
+    producer: null,
+    records: [{ key: 'k', value: 'two\nlines' }, { valueBase64: '/wA=' }]
+  })
+  t.match(await inspect(join(dataDir, 'topics', '00000000000000000000000000000001-0'), '--records'), {
+    code: 0,
+    stdout: /value \{.*"orders"/
+  }, 'entries of metadata are readable')
+})
+
+t.test('what is no log is named', async t => {
+  t.match(await inspect(join(dataDir, 'nowhere')), { code: 4, stderr: /^ringmq: there is no file or folder / })
+  t.match(await inspect(dataDir), {
+    code: 2,
+    stderr: /has no segments; name the folder of a partition, such as \S+topics\S+-0\n$/
+  })
+  t.match(await inspect(join(folder, 'checkpoint')), {
+    code: 2,
+    stderr: /is no segment; its name is its first offset with 20 digits/
+  })
+})
+
+t.test('damage is found, wherever it is', async t => {
+  for (let n = 0; n < 30; n++) await append(client, 'orders', 0, batchOf([`${n}`.padEnd(10_000)]))
+  await broker.close()
+  const logs = readdirSync(folder).filter(name => name.endsWith('.log'))
+  t.ok(logs.length > 2, 'there are several segments')
+  t.match(await inspect(folder), { code: 0, stderr: '' })
+
+  const copy = join(dataDir, 'copy')
+  const damaged = async (damage: (path: (index: number) => string) => void): Promise<Output> => {
+    rmSync(copy, { recursive: true, force: true })
+    mkdirSync(copy)
+    for (const name of readdirSync(folder)) copyFileSync(join(folder, name), join(copy, name))
+    damage(index => join(copy, logs.at(index)!))
+    return await inspect(copy)
+  }
+  const change = (path: string, at: number, bytes: readonly number[]): void => {
+    const content = readFileSync(path)
+    content.set(bytes, at)
+    writeFileSync(path, content)
+  }
+  const found: ReadonlyArray<
+    [what: string, damage: (path: (index: number) => string) => void, stdout: RegExp, places: number]
+  > = [
+    ['a record', path => change(path(1), 5000, [1, 2, 3]), /DAMAGED at 0: the checksum is wrong\n/, 1],
+    ['a header', path => change(path(1), 16, [9]), /DAMAGED at 0: no batch begins here, but others follow\n/, 1],
+    ['a missing end', path => truncateSync(path(-1), 100), /DAMAGED: the file has 100 bytes, but had \d+\n/, 2],
+    ['a missing file', path => rmSync(path(1)), /DAMAGED: offsets \d+ to \d+ are missing before this file\n/, 1],
+    ['a missing newest file', path => rmSync(path(-1)), /DAMAGED: the file that begins with offset \d+ is missing\n/, 1]
+  ]
+  for (const [what, damage, stdout, places] of found) {
+    t.match(await damaged(damage), {
+      code: 8,
+      stdout,
+      stderr: new RegExp(`^ringmq: \\S+ is damaged in ${places} places?\n$`)
+    }, what)
+  }
+  t.match(await damaged(path => appendFileSync(path(-1), readFileSync(path(0)).subarray(0, 100))), {
+    code: 0,
+    stdout: /note: at \d+: half a write; the next start of the broker cuts it off\n/
+  }, 'what a killed broker leaves is no damage')
+})

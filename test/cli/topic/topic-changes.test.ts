@@ -1,0 +1,158 @@
+/** topic add-partitions, delete-records, and the names that today's commands have in the group `topic`. */
+import t from 'tap'
+import { openBroker, openClient } from '../../broker/kit.ts'
+import { append, batchOf, createTopic, readAll } from '../../broker/requests.ts'
+import { type Output, runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+const broker = await openBroker(t)
+const client = await openClient(t, broker)
+const run = async (...args: string[]): Promise<Output> => await runHere(t, [...args, '--broker', broker.address])
+
+t.test('both names do the same', async t => {
+  t.match(await run('topic', 'create', '--topic', 'both', '--partitions', '2', '--config', 'retention.ms=5'), {
+    code: 0,
+    stdout: 'created topic both: 2 partitions, 1 replica\n'
+  })
+  for (const names of [['list-topics', 'list'], ['describe-topic', 'describe']] as const) {
+    const [old, inGroup] = [
+      await run(names[0], '--topic', 'both', '--json'),
+      await run('topic', names[1], '--topic', 'both', '--json')
+    ]
+    t.match(inGroup, { code: 0, stdout: /"both"/ })
+    t.same(inGroup, old)
+  }
+  t.match(await run('topic', 'delete', '--topic', 'both'), { code: 0, stdout: 'deleted topic both\n' })
+  t.match(await run('topic', 'describe', '--topic', 'both'), { code: 4, stderr: /^ringmq: there is no topic both;/ })
+})
+
+t.test('settings of a topic may have units', async t => {
+  const settings = ['retention.ms=7d', 'retention.bytes=10MB', 'segment.ms=1h 30m', 'ringmq.delay.max=6M']
+  t.match(await run('topic', 'create', '--topic', 'units', ...settings.flatMap(setting => ['--config', setting])), {
+    code: 0,
+    stderr: /^ringmq: ringmq.delay.max: 6M means minutes/
+  })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'segment.bytes=1 MiB'), { code: 0 })
+  t.strictSame(JSON.parse((await run('topic', 'describe', '--topic', 'units', '--json')).stdout).settings, {
+    'retention.ms': '604800000',
+    'retention.bytes': '10000000',
+    'segment.ms': '5400000',
+    'ringmq.delay.max': '360000',
+    'segment.bytes': '1048576'
+  })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=10MB'), {
+    code: 7,
+    stderr: /is no duration; the units.*\n.*retention.ms is 10MB, allowed/
+  })
+  t.match(await run('topic', 'alter', '--topic', 'units', '--config', 'retention.ms=30'), {
+    code: 0,
+    stderr: /30 means milliseconds/
+  })
+})
+
+t.test('produce says how many messages were duplicates', async t => {
+  await createTopic(client, 'once', 1, { 'ringmq.dedup': 'content' })
+  const produce = async (...flags: string[]): Promise<Output> =>
+    await run('produce', '--topic', 'once', '--message', 'hello', ...flags)
+  t.match(await produce('--count', '5'), {
+    code: 0,
+    stdout: /^produced 5 messages/,
+    stderr: /^note: 4 of them were duplicates/
+  })
+  t.match(await produce('--count', '2', '--acks', '1'), { code: 0, stderr: /^note: 2 of them were duplicates/ })
+  t.equal((await produce('--key', 'other')).stderr, '')
+  t.equal((await readAll(client, 'once')).length, 2)
+  t.equal(
+    (await append(client, 'once', 0, batchOf(['hello']))).duplicateCount,
+    0,
+    'other clients get no tag that they may not know'
+  )
+})
+
+t.test('partitions are added, never taken away', async t => {
+  await createTopic(client, 'grows', 2)
+  t.same(await run('topic', 'add-partitions', '--topic', 'grows', '--partitions', '5'), {
+    code: 0,
+    stdout: 'topic grows has 5 partitions now\n',
+    stderr: ''
+  })
+  t.equal(JSON.parse((await run('topic', 'describe', '--topic', 'grows', '--json')).stdout).partitions.length, 5)
+  t.match(await run('topic', 'add-partitions', '--topic', 'grows', '--partitions', '4'), {
+    code: 7,
+    stderr: /topic grows has 5 partitions; it cannot have fewer/
+  })
+  t.match(await run('topic', 'add-partitions', '--topic', 'grows'), {
+    code: 2,
+    stderr: /no number given; use --partitions N/
+  })
+  t.match(await run('topic', 'add-partitions', '--topic', 'none', '--partitions', '4'), {
+    code: 4,
+    stderr: /there is no topic none/
+  })
+})
+
+t.test('old messages are deleted, by offset and by time', async t => {
+  await createTopic(client, 'old', 2, { 'retention.ms': '-1' })
+  const startMs = Date.UTC(2026, 0, 1)
+  for (let n = 0; n < 6; n++) await append(client, 'old', 0, batchOf([`a${n}`], { timestamp: startMs + n * 1000 }))
+  for (let n = 0; n < 3; n++) await append(client, 'old', 1, batchOf([`b${n}`], { timestamp: startMs + n * 1000 }))
+  const left = async (): Promise<string[]> => {
+    const { partitions } = JSON.parse((await run('topic', 'describe', '--topic', 'old', '--json')).stdout) as {
+      partitions: Array<{ partition: number, firstOffset: number }>
+    }
+    const records = await Promise.all(
+      partitions.map(async ({ partition, firstOffset }) => await readAll(client, 'old', partition, firstOffset))
+    )
+    return records.flat().map(({ value }) => value)
+  }
+
+  t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', '2', '--dry-run'), {
+    code: 0,
+    stdout: /│ 0 +│ 0 +│ 2 +│[\s\S]*│ 1 +│ 0 +│ 2 +│[\s\S]*\nnothing was deleted; .*\n$/
+  })
+  t.equal((await left()).length, 9)
+  t.match(await run('topic', 'delete-records', '--topic', 'old', '--partition', '0', '--before', '1'), {
+    code: 0,
+    stdout: /\ndeleted messages of 1 partition\n$/
+  })
+  t.same(await left(), ['a1', 'a2', 'a3', 'a4', 'a5', 'b0', 'b1', 'b2'])
+  t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', '2026-01-01T00:00:02Z'), {
+    code: 0,
+    stdout: /\ndeleted messages of 2 partitions\n$/
+  })
+  t.same(await left(), ['a2', 'a3', 'a4', 'a5', 'b2'])
+  t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', '2'), {
+    code: 0,
+    stdout: 'topic old has no messages before that\n'
+  })
+  const all = await run('topic', 'delete-records', '--topic', 'old', '--before', 'latest', '--json')
+  t.same(JSON.parse(all.stdout), {
+    topic: 'old',
+    executed: true,
+    partitions: [
+      { partition: 0, firstOffset: 2, newFirstOffset: 6 },
+      { partition: 1, firstOffset: 2, newFirstOffset: 3 }
+    ]
+  })
+  t.same(await left(), [])
+
+  t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', '1700000000000'), {
+    code: 2,
+    stderr: /old has no such offset yet; a time looks like 2026-/
+  })
+  for (const before of ['earliest', '-5', 'soon']) {
+    t.match(await run('topic', 'delete-records', '--topic', 'old', '--before', before), {
+      code: 2,
+      stderr: /--before: .* is not allowed; allowed: an offset, a time such as \S+, or latest for all messages\n$/
+    }, before)
+  }
+  t.match(await run('topic', 'delete-records', '--topic', 'old'), {
+    code: 2,
+    stderr: /--before OFFSET or --before TIME/
+  })
+  t.match(await run('topic', 'delete-records', '--topic', 'old', '--partition', '2', '--before', '1'), {
+    code: 4,
+    stderr: /partitions 0 to 1, not 2/
+  })
+})
