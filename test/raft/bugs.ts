@@ -187,7 +187,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /two leaders in one term|a term has one leader/
   },
   'voters change without joint consensus': {
-    changes: change('membership.ts', 'outgoing: voters, learners: target', 'outgoing: [], learners: target'),
+    changes: change('membership.ts', 'outgoing: voters,', 'outgoing: [],'),
     scenario: 'joint consensus',
     found: /electability/
   },
