@@ -143,6 +143,8 @@ interface Import {
   /** Types are gone when the program runs; what is imported late is loaded by who needs it. */
   readonly isType: boolean
   readonly isLate: boolean
+  /** The file only names the module, for another thread to load. */
+  readonly isThreadEntry: boolean
 }
 
 function importsOf (path: string): Import[] {
@@ -155,7 +157,8 @@ function importsOf (path: string): Import[] {
     target: match[1] ?? match[2] ?? match[3] ?? (match[4] === undefined ? `./${match[5]}.ts` : `${match[4]}.ts`),
     names: /^\s*\w+ (?:type )?\{([^}]*)\}/.exec(match[0])?.[1]!.replace(/\btype |\bas \w+/g, '').match(/\w+/g) ?? ['*'],
     isType: /^\s*(import|export) type\b/.test(match[0]),
-    isLate: match[1] === undefined && match[2] === undefined
+    isLate: match[1] === undefined && match[2] === undefined,
+    isThreadEntry: (match[4] ?? match[5]) !== undefined
   }))
 }
 
@@ -298,6 +301,22 @@ t.test('a client command loads only what it needs, so that it answers at once', 
   const cheap = ['commander', 'valibot', 'cli-table3', 'lz4-napi', 'snappy', '@node-rs/crc32']
   t.same(packages.filter(([name]) => !cheap.includes(name)), [], 'packages beyond those that load within milliseconds')
   t.equal(loaded.get('src/protocol/apis.ts'), undefined, 'of the APIs those that the commands use')
+})
+
+t.test('no files import each other in a circle', async t => {
+  const circles: string[] = []
+  const visited = new Set<string>()
+  // Imports of types and late imports count, too: they tie two files together for a reader.
+  const visit = (path: string, importers: readonly string[]): void => {
+    if (importers.includes(path)) circles.push([...importers.slice(importers.indexOf(path)), path].join(' -> '))
+    if (visited.has(path) || !text.has(path)) return
+    visited.add(path)
+    for (const { target, isThreadEntry } of importsOf(path)) {
+      if (target.startsWith('.') && !isThreadEntry) visit(resolved(path, target), [...importers, path])
+    }
+  }
+  for (const path of sources) visit(path, [])
+  t.same(circles, [])
 })
 
 t.test('no source file is unused', async t => {
