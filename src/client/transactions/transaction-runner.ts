@@ -96,17 +96,20 @@ export class TransactionRunner {
     const end = deadline.signal
     const transaction = new OpenTransaction(this.#router, this.#admission, this.#settings, session, identity, end)
     const state = { isOpen: true }
+    let isCommitting = false
     try {
       const result = await unlessAborted(end, async () => {
         const result = await this.#working.run(state, async () => await work(transaction))
         await transaction.settle()
         return result
       })
+      isCommitting = true
       if (transaction.isBegun) await this.#commit(transaction, identity)
       return result
     } catch (error) {
       transaction.fail(error)
-      if (!transaction.isBegun || isUnknown(error)) throw error
+      // The work can throw OUTCOME_UNKNOWN too, from another call. Only the commit's own rules out an abort.
+      if (!transaction.isBegun || (isCommitting && isUnknown(error))) throw error
       const aborting = turn.lastRequest = session.abort(identity, error, transaction.hasLostBatches)
       const isUrgent = error instanceof ConnectionError || (signal?.aborted === true && error === signal.reason)
       throw await (isUrgent ? beforeDeadline(aborting, systemClock.monotonicMs() + abortWaitMs, error) : aborting)

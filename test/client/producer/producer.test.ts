@@ -1,6 +1,13 @@
 /** Transactions of the client, before a broker that runs: all that a program may try with them. */
 import t, { type Test } from 'tap'
-import { type Broker, type Producer, type ProducerOptions, RingMQ, type Transaction } from '../../../src/index.ts'
+import {
+  type Broker,
+  type Producer,
+  type ProducerOptions,
+  RingMQ,
+  RingMQError,
+  type Transaction
+} from '../../../src/index.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
@@ -73,6 +80,20 @@ for (const version of [2, 1]) {
       )
       await producer.transaction(send('orders', 'd'))
       t.same(await valuesIn(broker.address, 'orders'), ['a', 'd'])
+    })
+
+    t.test('work that fails with the unknown outcome of another call is aborted too', async t => {
+      const { broker, producer } = await open(t)
+      const failure = new RingMQError('OUTCOME_UNKNOWN', 'a message of another producer may be stored or not')
+      await t.rejects(
+        producer.transaction(async tx => {
+          await tx.send({ topic: 'orders', value: 'a' })
+          throw failure
+        }),
+        failure
+      )
+      await producer.transaction(send('orders', 'b'))
+      t.same(await valuesIn(broker.address, 'orders'), ['b'])
     })
 
     t.test('work that never ends is aborted', async t => {
