@@ -39,7 +39,7 @@ const structs: Readonly<Record<string, readonly string[]>> = {
 const camelCase = (name: string): string => name[0]!.toLowerCase() + name.slice(1)
 
 t.test('each has a row in the documentation', async t => {
-  const rows = readFileSync('docs/reference/configuration.md', 'utf8').split('\n').filter(line => line.startsWith('| '))
+  const rows = readFileSync('docs/guides/migration.md', 'utf8').split('\n').filter(line => line.startsWith('| '))
   for (const [struct, names] of Object.entries(structs)) {
     for (const name of names) {
       t.ok(rows.some(row => row.includes(`\`${struct}\``) && row.includes(`\`${name}\``)), `${struct}.${name}`)
