@@ -1,12 +1,11 @@
-/** The examples in the comments of the SDK, and those in TypeScript of its guides, are programs that compile. */
+/** The examples in the comments of the SDK, and those of the manual, are programs that compile. */
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { modules } from '../../scripts/reference/pages.ts'
 import { PublicTypes } from '../../scripts/reference/public-types.ts'
+import { blocksOf, pages, root } from './pages.ts'
 
-const root = join(import.meta.dirname, '../..')
 process.chdir(root)
 
 /** What an example calls an object of its type, where that is not the type's name in small letters. */
@@ -41,9 +40,10 @@ function errorsIn (t: Test, files: Readonly<Record<string, string>>): string {
       extends: join(root, 'tsconfig.json'),
       compilerOptions: {
         ...{ rewriteRelativeImportExtensions: false, noUnusedLocals: false, noUnusedParameters: false },
-        ...{ typeRoots: [join(root, 'node_modules/@types')], paths: { ringmq: [join(root, 'src/index.ts')] } }
+        ...{ checkJs: true, moduleDetection: 'force', typeRoots: [join(root, 'node_modules/@types')] },
+        paths: { ringmq: [join(root, 'src/index.ts')], 'ringmq/*': [join(root, 'src/*/index.ts')] }
       },
-      include: ['*.ts']
+      include: ['*.ts', '*.js']
     })
   })
   const { status, stdout, stderr } = spawnSync(process.execPath, [
@@ -71,17 +71,22 @@ t.test('every example compiles', async t => {
   t.equal(errorsIn(t, { 'examples.ts': `${surroundings}export const examples = [\n${examples.join(',\n')}\n]\n` }), '')
 })
 
-t.test('the examples about tracing compile', async t => {
-  const examples = Array.from(
-    readFileSync('docs/guides/tracing.md', 'utf8').matchAll(/^```ts\n([^]*?)^```/gm),
-    ([, text]) => text!
-  )
-  t.ok(examples.length >= 3)
-  const around = `
-declare const consumer: import('ringmq').Consumer, histogram: { observe (labels: object, value: number): void }
+/** What the examples of the manual use without declaring it. */
+const manualSurroundings = `
+declare const client: import('ringmq').RingMQ, consumer: import('ringmq').Consumer, lines: string[]
+declare const message: import('ringmq').ConsumedMessage, queue: import('ringmq/jobs').JobQueue
 interface Order { item: string }
 declare function store (value: unknown): Promise<void>
-declare function alarm (text: string): void
+declare function sendMail (value: unknown): Promise<void>
+declare function storeOrder (transactionId: string, value: unknown): Promise<void>
+declare function findOrder (transactionId: string): Promise<boolean>
+// Not installed here.
+declare module '@opentelemetry/sdk-node'
 `
-  t.equal(errorsIn(t, Object.fromEntries(examples.map((text, index) => [`example-${index}.ts`, around + text]))), '')
+
+t.test('every example of the manual compiles', async t => {
+  const examples = pages.flatMap(page => blocksOf(page, 'js', 'ts'))
+  t.ok(examples.length > 20)
+  const files = examples.map(({ place, language, code }) => [`${place.replace(/\W/g, '-')}.${language}`, code])
+  t.equal(errorsIn(t, { ...Object.fromEntries(files), 'surroundings.d.ts': manualSurroundings }), '')
 })

@@ -1,0 +1,39 @@
+/** The pages of the manual, and the code in them. */
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+export const root = join(import.meta.dirname, '../..')
+
+/** The pages that are written by hand, relative to the root. */
+export const pages = ['README.md', ...globSync('docs/**/*.md', { cwd: root, exclude: ['docs/reference/sdk/**'] })]
+
+export interface Block {
+  readonly language: string
+  readonly code: string
+  /** `PAGE:LINE` of its opening fence. */
+  readonly place: string
+}
+
+/** A page without its generated blocks. Their lines stay, empty, so that line numbers still hold. */
+export function textOf (page: string): string {
+  return readFileSync(join(root, page), 'utf8')
+    .replace(/<!-- ([^:\n]+): begin \(npm run [^]*?<!-- \1: end -->/g, block => block.replace(/.+/g, ''))
+}
+
+/** The fenced blocks of a page that are in one of these languages. */
+export function blocksOf (page: string, ...languages: string[]): Block[] {
+  const text = textOf(page)
+  return Array.from(text.matchAll(/^( *)```(\w*)\n([^]*?)^\1```/gm), ({ 1: indent, 2: language, 3: code, index }) => ({
+    language: language!,
+    code: code!.replace(new RegExp(`^${indent}`, 'gm'), ''),
+    place: `${page}:${text.slice(0, index).split('\n').length}`
+  })).filter(({ language }) => languages.includes(language))
+}
+
+/** The commands of a `console` block, each with the output that the page shows. */
+export function transcriptOf ({ code }: Block): Array<{ command: string, output: string }> {
+  return Array.from(
+    code.matchAll(/^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm),
+    ([, command, output]) => ({ command: command!, output: output! })
+  )
+}
