@@ -84,9 +84,23 @@ declare function findOrder (transactionId: string): Promise<boolean>
 declare module '@opentelemetry/sdk-node'
 `
 
+/** Pages that quote a part of the code, each with what makes a program of it and ties it to the real types. */
+const frames: Readonly<Record<string, (code: string) => string>> = {
+  'docs/internals/actors.md': code => `
+import type { Actor as RealActor, Message, Outbox } from '${root}/src/runtime/actor.ts'
+${code}
+export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>): [typeof real, typeof quoted] => [quoted, real]`,
+  'docs/internals/testing.md': code =>
+    `export const scenarios: Record<string, import('${root}/test/sim/scenarios/scenario.ts').Scenario> = {${code}}`
+}
+
 t.test('every example of the manual compiles', async t => {
-  const examples = pages.flatMap(page => blocksOf(page, 'js', 'ts'))
-  t.ok(examples.length > 20)
-  const files = examples.map(({ place, language, code }) => [`${place.replace(/\W/g, '-')}.${language}`, code])
+  const files = pages.flatMap(page =>
+    blocksOf(page, 'js', 'ts').map(({ place, language, code }) => [
+      `${place.replace(/\W/g, '-')}.${language}`,
+      frames[page]?.(code) ?? code
+    ])
+  )
+  t.ok(files.length > 20)
   t.equal(errorsIn(t, { ...Object.fromEntries(files), 'surroundings.d.ts': manualSurroundings }), '')
 })
