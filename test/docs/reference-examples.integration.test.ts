@@ -80,6 +80,11 @@ declare function store (value: unknown): Promise<void>
 declare function sendMail (value: unknown): Promise<void>
 declare function storeOrder (transactionId: string, value: unknown): Promise<void>
 declare function findOrder (transactionId: string): Promise<boolean>
+// Its types declare a default export, but the class is the whole of its CommonJS module.
+declare module 'jackd' {
+  const Jackd: typeof import('${root}/node_modules/jackd/dist/index.js').default
+  export default Jackd
+}
 // Not installed here.
 declare module '@opentelemetry/sdk-node'
 `
