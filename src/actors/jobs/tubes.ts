@@ -12,7 +12,7 @@ import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { Numbered } from '../../base/collections/numbered.ts'
 import type { JobTable } from '../../pending/job-table.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
-import { copied, Places, RowHeap, type RowOrder } from './row-heap.ts'
+import { copied, Places, RowHeap, type RowOrder } from '../../base/collections/index-heap.ts'
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
