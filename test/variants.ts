@@ -13,6 +13,7 @@ export interface Change {
 }
 
 interface Variant {
+  /** Folders or single files. */
   readonly folders: readonly string[]
   readonly changes: readonly Change[]
 }
@@ -30,7 +31,7 @@ function changed (name: string, text: string, changes: readonly Change[]): strin
 }
 
 const isIn = (url: string, { folders }: Variant): boolean =>
-  folders.some(folder => url.startsWith(`${source}${folder}/`))
+  folders.some(folder => `${url}/`.startsWith(`${source}${folder}/`))
 
 registerHooks({
   resolve (specifier, context, nextResolve) {

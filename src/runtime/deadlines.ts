@@ -1,6 +1,6 @@
 /** All moments that an actor waits for, behind one of its timers: a thread has only so many. */
+import { Heap } from '../base/collections/heap.ts'
 import type { Message, Outbox, TimerId } from './actor.ts'
-import { DeadlineHeap } from './deadline-heap.ts'
 
 /** A delay above this does not fit the timers of the platform; the timer then fires early and is set again. */
 const delayMsMax = 0x7fffffff
@@ -13,9 +13,12 @@ export class Deadline<Out = Answers> {
   readonly key: string
   /** Infinity: there is none. */
   dueMs = Infinity
-  /** Where it stands in the heap: at most `dueMs`. */
-  placedMs = Infinity
-  slot = -1
+  /** The time by which the heap orders it: at most `dueMs`. */
+  rank = Infinity
+  /** Equal deadlines pass in no particular order. */
+  readonly id = 0
+  /** -1 while it is not in the heap. */
+  place = -1
   readonly #passed: (out: Out, now: number) => void
 
   constructor (key: string, passed: (out: Out, now: number) => void) {
@@ -31,9 +34,7 @@ export class Deadline<Out = Answers> {
 
 export class Deadlines<Out = Answers> {
   readonly #message: Message
-  readonly #heap = new DeadlineHeap()
-  readonly #waiting: Array<Deadline<Out> | undefined> = []
-  readonly #free: number[] = []
+  readonly #heap = new Heap<Deadline<Out>>()
   #timer: TimerId = 0
   #armedMs = Infinity
 
@@ -49,31 +50,23 @@ export class Deadlines<Out = Answers> {
   /** Moving it later, as each heartbeat does, costs nothing: it is looked at in its old place and moved then. */
   set (deadline: Deadline<Out>, dueMs: number): void {
     deadline.dueMs = dueMs
-    if (deadline.slot >= 0) {
-      if (dueMs >= deadline.placedMs) return
-      this.#heap.remove(deadline.slot)
-    } else {
-      deadline.slot = this.#free.pop() ?? this.#waiting.length
-      this.#waiting[deadline.slot] = deadline
-    }
-    this.#place(deadline)
+    if (deadline.place >= 0 && dueMs >= deadline.rank) return
+    this.#remove(deadline)
+    deadline.rank = dueMs
+    this.#heap.add(deadline)
   }
 
   clear (deadline: Deadline<Out>): void {
     deadline.dueMs = Infinity
-    if (deadline.slot >= 0) this.#remove(deadline)
+    this.#remove(deadline)
   }
 
   /** Takes out one that is due. It keeps its moment until it is told that it has passed. */
   take (now: number): Deadline<Out> | undefined {
-    while (this.#heap.next <= now) {
-      const deadline = this.#waiting[this.#heap.first]!
-      if (deadline.dueMs <= now) {
-        this.#remove(deadline)
-        return deadline
-      }
-      this.#heap.remove(deadline.slot)
-      this.#place(deadline)
+    for (let first = this.#heap.first; first !== undefined && first.rank <= now; first = this.#heap.first) {
+      this.#remove(first)
+      if (first.dueMs <= now) return first
+      this.set(first, first.dueMs)
     }
     return undefined
   }
@@ -87,7 +80,7 @@ export class Deadlines<Out = Answers> {
 
   /** Sets the timer for the earliest deadline. Call it after any change. */
   arm (out: Outbox, now: number): void {
-    const { next } = this.#heap
+    const next = this.#heap.first?.rank ?? Infinity
     if (next >= this.#armedMs && next !== Infinity) return
     this.disarm(out)
     if (next === Infinity) return
@@ -101,15 +94,8 @@ export class Deadlines<Out = Answers> {
     this.#armedMs = Infinity
   }
 
-  #place (deadline: Deadline<Out>): void {
-    deadline.placedMs = deadline.dueMs
-    this.#heap.add(deadline.slot, deadline.dueMs)
-  }
-
   #remove (deadline: Deadline<Out>): void {
-    this.#heap.remove(deadline.slot)
-    this.#waiting[deadline.slot] = undefined
-    this.#free.push(deadline.slot)
-    deadline.slot = -1
+    if (deadline.place >= 0) this.#heap.remove(deadline)
+    deadline.place = -1
   }
 }

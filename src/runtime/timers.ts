@@ -1,8 +1,8 @@
 /** The timers of one thread's actors: bounded, in one heap, so that one timer of the event loop serves them all. */
 import { assert } from '../base/assert.ts'
+import { IndexHeap, Places } from '../base/collections/index-heap.ts'
 import type { Message } from '../base/effect.ts'
 import type { TimerId } from './actor.ts'
-import { DeadlineHeap } from './deadline-heap.ts'
 
 const slotBits = 20
 
@@ -12,7 +12,10 @@ export function nextTick (now: number, periodMs: number): number {
 }
 
 export class Timers<Owner> {
-  readonly #heap = new DeadlineHeap()
+  readonly #deadlines: number[] = []
+  readonly #places = new Places()
+  /** Slots by deadline. It never shrinks, because the number of timers swings from turn to turn. */
+  readonly #heap = new IndexHeap((a, b) => this.#deadlines[a]! < this.#deadlines[b]!, this.#places, Infinity)
   readonly #max: number
   readonly #owners: (Owner | undefined)[] = []
   readonly #messages: (Message | undefined)[] = []
@@ -32,16 +35,18 @@ export class Timers<Owner> {
 
   /** Earliest deadline, or Infinity. */
   get next (): number {
-    return this.#heap.next
+    return this.count === 0 ? Infinity : this.#deadlines[this.#heap.first]!
   }
 
   add (owner: Owner, deadline: number, message: Message): TimerId {
     const slot = this.#free.pop() ?? this.#owners.length
     assert(slot < this.#max, 'too many timers')
+    if (slot === this.#places.of.length) this.#places.resize(2 * slot + 1)
+    this.#deadlines[slot] = deadline
     this.#owners[slot] = owner
     this.#messages[slot] = message
     const uses = (this.#uses[slot] ??= 0)
-    this.#heap.add(slot, deadline)
+    this.#heap.add(slot)
     return uses * (1 << slotBits) + slot
   }
 
@@ -61,7 +66,7 @@ export class Timers<Owner> {
 
   /** Takes out every timer that is due and hands it over, earliest first. One added meanwhile waits for the next call. */
   fire (now: number, deliver: (owner: Owner, message: Message) => void): void {
-    for (let left = this.#heap.count; left > 0 && this.#heap.next <= now; left--) {
+    for (let left = this.#heap.count; left > 0 && this.next <= now; left--) {
       const slot = this.#heap.first
       const owner = this.#owners[slot]!
       const message = this.#messages[slot]!
@@ -71,7 +76,7 @@ export class Timers<Owner> {
   }
 
   #release (slot: number): void {
-    if (this.#heap.has(slot)) this.#heap.remove(slot)
+    this.#heap.remove(slot)
     this.#owners[slot] = undefined
     this.#messages[slot] = undefined
     this.#uses[slot] = (this.#uses[slot]! + 1) & 0x3fffffff

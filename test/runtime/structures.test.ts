@@ -4,7 +4,6 @@ import t from 'tap'
 import type { ActorId } from '../../src/base/domain/ids.ts'
 import { ActorNames } from '../../src/runtime/actor-names.ts'
 import { Asks } from '../../src/runtime/asks.ts'
-import { DeadlineHeap } from '../../src/runtime/deadline-heap.ts'
 import { Mailbox } from '../../src/runtime/mailbox.ts'
 import { ActorState, isOlderVersion, Placement, stateOf, threadOf, versionOf } from '../../src/runtime/placement.ts'
 import { nextTick, Timers } from '../../src/runtime/timers.ts'
@@ -29,24 +28,21 @@ t.test('property: a mailbox is a bounded queue', async t => {
   })))
 })
 
-t.test('property: a deadline heap gives the earliest of what is in it', async t => {
-  const step = fc.record({ slot: fc.integer({ min: 0, max: 150 }), deadline: fc.integer({ min: 0, max: 50 }) })
-  t.doesNotThrow(() => fc.assert(fc.property(fc.array(step, { maxLength: 400 }), steps => {
-    const heap = new DeadlineHeap()
-    const model = new Map<number, number>()
-    for (const { slot, deadline } of steps) {
-      if (heap.has(slot) !== model.has(slot)) return false
-      if (model.delete(slot)) {
-        heap.remove(slot)
-      } else {
-        heap.add(slot, deadline)
-        model.set(slot, deadline)
-      }
-      if (heap.count !== model.size) return false
-      if (heap.next !== Math.min(Infinity, ...model.values())) return false
-      if (model.size > 0 && model.get(heap.first) !== heap.next) return false
+t.test('property: timers know the earliest deadline, and fire in order', async t => {
+  const step = fc.record({ owner: fc.integer({ min: 0, max: 150 }), deadline: fc.integer({ min: 0, max: 50 }) })
+  t.doesNotThrow(() => fc.assert(fc.property(fc.array(step, { maxLength: 400, size: 'max' }), steps => {
+    const timers = new Timers<number>(151)
+    const model = new Map<number, { timer: number, deadline: number }>()
+    const deadlines = (): number[] => Array.from(model.values(), ({ deadline }) => deadline).sort((a, b) => a - b)
+    for (const { owner, deadline } of steps) {
+      const timer = model.get(owner)?.timer
+      if (model.delete(owner)) timers.cancel(timer!, owner)
+      else model.set(owner, { timer: timers.add(owner, deadline, { kind: 'due' }), deadline })
+      if (timers.count !== model.size || timers.next !== (deadlines()[0] ?? Infinity)) return false
     }
-    return true
+    const fired: number[] = []
+    timers.fire(50, owner => fired.push(model.get(owner)!.deadline))
+    return fired.join() === deadlines().join()
   })))
 })
 

@@ -9,10 +9,10 @@
  * One function puts a job where its row says that it belongs. Jobs with an entry under way stand in no order: nobody picks them.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
+import { copied, IndexHeap, type IndexOrder, Places } from '../../base/collections/index-heap.ts'
 import { Numbered } from '../../base/collections/numbered.ts'
 import type { JobTable } from '../../pending/job-table.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
-import { copied, Places, RowHeap, type RowOrder } from '../../base/collections/index-heap.ts'
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
@@ -47,9 +47,9 @@ export class Tube<Waiter> implements HeapItem {
   /** When the next delayed job is due or the pause is over, in milliseconds since 1970. */
   rank = Infinity
   place = 0
-  readonly ready: RowHeap
-  readonly delayed: RowHeap
-  readonly buried: RowHeap
+  readonly ready: IndexHeap
+  readonly delayed: IndexHeap
+  readonly buried: IndexHeap
   /** Its jobs, by {@link Standing}: also those that are picked. */
   readonly #counts = noCounts()
   /** The row that was picked last from each order. */
@@ -66,7 +66,7 @@ export class Tube<Waiter> implements HeapItem {
   /** Since this replica leads. */
   readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0 }
 
-  constructor (id: number, name: string, heap: (order: 'priority' | 'due') => RowHeap) {
+  constructor (id: number, name: string, heap: (order: 'priority' | 'due') => IndexHeap) {
     this.id = id
     this.name = name
     this.ready = heap('priority')
@@ -106,8 +106,8 @@ export class Tubes<Waiter> {
   readonly #counts = noCounts()
   /** Those in which something becomes due. */
   readonly #timed = new Heap<Tube<Waiter>>()
-  readonly #byPriority: RowOrder
-  readonly #byDue: RowOrder
+  readonly #byPriority: IndexOrder
+  readonly #byDue: IndexOrder
 
   constructor (rows: Rows) {
     this.#rows = rows
@@ -142,7 +142,8 @@ export class Tubes<Waiter> {
   get (name: string): Tube<Waiter> {
     const found = this.#byName.get(name)
     if (found !== undefined) return found
-    const heap = (order: string): RowHeap => new RowHeap(this.#places, order === 'due' ? this.#byDue : this.#byPriority)
+    const heap = (order: string): IndexHeap =>
+      new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
     const tube = this.#byNumber.add(number => new Tube<Waiter>(number, name, heap))
     this.#byName.set(name, tube)
     return tube
@@ -287,7 +288,7 @@ export class Tubes<Waiter> {
     return this.#jobs.priority(row) < urgentBelow ? Standing.urgent : Standing.ready
   }
 
-  #heapOf ({ ready, delayed, buried }: Tube<Waiter>, standing: number): RowHeap | undefined {
+  #heapOf ({ ready, delayed, buried }: Tube<Waiter>, standing: number): IndexHeap | undefined {
     switch (standing) {
       case Standing.ready:
       case Standing.urgent:

@@ -8,10 +8,10 @@
  * ```
  * A row is busy from the moment at which it is picked. Two deliveries are under way at a time, and are appended in the order of their picks.
  */
+import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { createdMsOf, recordBytesMax, writeRecord } from '../../pending/body.ts'
-import { DueQueue } from '../../pending/due-queue.ts'
 import { EntryWriter, joinedFlag } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
@@ -37,6 +37,11 @@ export const deliveryLimits = { busyRowsMax: 65_536 }
 const retryMs = 1000
 /** While memory or the measurement of the disk allows no more. */
 const waitMs = 5
+
+/** A due row with a copy of its sort keys, which may change: `rank` is its due time, and `subrank` its priority. */
+interface DueRow extends HeapItem {
+  readonly row: number
+}
 
 interface Delivery extends RowBodies {
   bytes: number
@@ -78,7 +83,7 @@ export class Deliveries {
   /** The next turn is asked for. */
   #waits = false
   readonly #metrics: PendingMetrics
-  readonly #due = new DueQueue()
+  readonly #due = new Heap<DueRow>()
   /** The wheel has named only a part of the due rows: the rest may have to go before them. */
   #isPartial = false
   #committed: number[] = []
@@ -109,7 +114,7 @@ export class Deliveries {
     for (const row of rows) {
       const due = table.due(row)
       if (table.state(row) === RowState.waiting && due <= nowMs) {
-        this.#due.push({ row, due, priority: table.rare(row).priority, id: table.id(row) })
+        this.#due.add({ row, rank: due, subrank: table.rare(row).priority, id: table.id(row) })
       }
     }
   }
@@ -199,11 +204,11 @@ export class Deliveries {
       if (due === undefined || this.#isPartial) break
       const { row, id } = due
       // It ended or was rescheduled since it became due, or the wheel named it twice.
-      const isStale = table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.due ||
+      const isStale = table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.rank ||
         rows.at(-1) === row
       // It may be due still when its entry is folded, as after a carry: later ones must not overtake it.
       if (!isStale && this.#busy.has(row)) break
-      this.#due.pop()
+      this.#due.remove(due)
       if (isStale) continue
       this.#busy.add(row)
       rows.push(row)

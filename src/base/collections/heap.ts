@@ -1,13 +1,18 @@
-/** A binary heap by rank, then id. Its items know their place, so that any of them can be taken out. */
+/** A binary heap of objects, ordered by rank, then subrank, then id. */
+import { placesInOrder } from './index-heap.ts'
+
 export interface HeapItem {
   readonly id: number
   /** Changes only while the item is in no heap. */
   rank: number
-  /** Kept by the heap. */
-  place: number
+  /** All items of a heap have one, or none has. */
+  readonly subrank?: number
+  /** The heap keeps the item's position here. An item without this field can be removed only while it is the first. */
+  place?: number
 }
 
-export const isBefore = (a: HeapItem, b: HeapItem): boolean => a.rank !== b.rank ? a.rank < b.rank : a.id < b.id
+export const isBefore = (a: HeapItem, b: HeapItem): boolean =>
+  a.rank !== b.rank ? a.rank < b.rank : a.subrank !== b.subrank ? a.subrank! < b.subrank! : a.id < b.id
 
 export class Heap<Item extends HeapItem> {
   /** The children of the item at i are at 2i + 1 and 2i + 2, and none of them is before it. */
@@ -20,20 +25,14 @@ export class Heap<Item extends HeapItem> {
     return this.#items[0]
   }
 
-  /** All items in order. They stay in the heap, which must not change meanwhile. Cost: the logarithm of how many were taken, for each. */
+  /** All items in order. They stay in the heap, which must not change meanwhile. */
   *inOrder (): Generator<Item> {
-    const next = new Heap<HeapItem & { readonly index: number }>()
-    const add = (index: number): void => {
-      const item = this.#items[index]
-      if (item !== undefined) next.add({ id: item.id, rank: item.rank, place: 0, index })
-    }
-    add(0)
-    for (let first = next.first; first !== undefined; first = next.first) {
-      next.remove(first)
-      yield this.#items[first.index]!
-      add(2 * first.index + 1)
-      add(2 * first.index + 2)
-    }
+    const items = this.#items
+    for (const place of placesInOrder(items.length, (a, b) => isBefore(items[a]!, items[b]!))) yield items[place]!
+  }
+
+  clear (): void {
+    this.#items.length = 0
   }
 
   add (item: Item): void {
@@ -45,7 +44,7 @@ export class Heap<Item extends HeapItem> {
   remove (item: Item): void {
     const last = this.#items.pop()!
     if (last === item) return
-    const { place } = item
+    const { place = 0 } = item
     if (place > 0 && isBefore(last, this.#items[(place - 1) >> 1]!)) this.#up(last, place)
     else this.#down(last, place)
   }
@@ -76,6 +75,6 @@ export class Heap<Item extends HeapItem> {
 
   #set (item: Item, place: number): void {
     this.#items[place] = item
-    item.place = place
+    if (item.place !== undefined) item.place = place
   }
 }

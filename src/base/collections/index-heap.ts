@@ -1,20 +1,12 @@
-/** Numbers of rows in an order of their columns. Each row is in one heap at most, and its place there is known, so that any of them can be taken out. */
+/** A binary heap of indexes into the owner's columns. It is stored in typed arrays, so an entry is no object. */
 
-/** Where each row stands in its heap: shared by all heaps. */
+/** The position of each index in its heap. Heaps can share one table if an index is in at most one of them. */
 export class Places {
-  #of = new Uint32Array(0)
+  of = new Uint32Array(0)
 
-  get (row: number): number {
-    return this.#of[row]!
-  }
-
-  set (row: number, place: number): void {
-    this.#of[row] = place
-  }
-
-  /** Sets the capacity in rows. */
+  /** Sets the capacity: all indexes must be below it. */
   resize (size: number): void {
-    this.#of = copied(this.#of, new Uint32Array(size))
+    this.of = copied(this.of, new Uint32Array(size))
   }
 }
 
@@ -24,109 +16,111 @@ export function copied<T extends Uint8Array | Uint32Array> (from: T, to: T): T {
   return to
 }
 
-export type RowOrder = (a: number, b: number) => boolean
+/** Returns whether index `a` comes before index `b`. */
+export type IndexOrder = (a: number, b: number) => boolean
 
 const sizeMin = 8
-/** Most tubes never use two of their three heaps. */
-const noRows = new Uint32Array(0)
+/** A heap that is never used allocates nothing. */
+const noIndexes = new Uint32Array(0)
 
-export class RowHeap {
-  readonly #places: Places
-  readonly #isBefore: RowOrder
-  /** The children of the row at i are at 2i + 1 and 2i + 2, and none of them is before it. */
-  #rows = noRows
+export class IndexHeap {
+  readonly #isBefore: IndexOrder
+  readonly #places: Places | undefined
+  readonly #shrinkAbove: number
+  /** The children of the index at i are at 2i + 1 and 2i + 2, and none of them is before it. */
+  #indexes = noIndexes
   #count = 0
 
-  constructor (places: Places, isBefore: RowOrder) {
-    this.#places = places
+  /**
+   * @param places       without them, only the first index can be removed
+   * @param shrinkAbove  a larger capacity is halved when the heap is nearly empty
+   */
+  constructor (isBefore: IndexOrder, places?: Places, shrinkAbove = sizeMin) {
     this.#isBefore = isBefore
+    this.#places = places
+    this.#shrinkAbove = shrinkAbove
   }
 
   get count (): number {
     return this.#count
   }
-  /** -1: there is none. */
+  /** -1 if the heap is empty. */
   get first (): number {
-    return this.#count === 0 ? -1 : this.#rows[0]!
+    return this.#count === 0 ? -1 : this.#indexes[0]!
   }
 
-  /** The first one, and others of which most come soon: `count` at most. Valid until the heap changes. */
+  /** Returns at most `count` indexes from the top of the heap, unsorted. Valid until the heap changes. */
   some (count: number): Uint32Array {
-    return this.#rows.subarray(0, Math.min(count, this.#count))
+    return this.#indexes.subarray(0, Math.min(count, this.#count))
   }
 
-  /** All rows in order. They stay in the heap, which must not change meanwhile. */
+  /** All indexes in order. They stay in the heap, which must not change meanwhile. */
   *inOrder (): Generator<number> {
-    /** Places whose parents were taken; the next one is the last. */
-    const next = this.#count === 0 ? [] : [0]
-    for (let place = next.pop(); place !== undefined; place = next.pop()) {
-      yield this.#rows[place]!
-      for (const child of [2 * place + 1, 2 * place + 2]) {
-        if (child < this.#count) next.splice(this.#placeIn(next, child), 0, child)
-      }
+    for (const place of placesInOrder(this.#count, (a, b) => this.#isBefore(this.#indexes[a]!, this.#indexes[b]!))) {
+      yield this.#indexes[place]!
     }
   }
 
-  /** By halves. */
-  #placeIn (places: readonly number[], place: number): number {
-    let [start, end] = [0, places.length]
-    while (start < end) {
-      const middle = (start + end) >> 1
-      if (this.#isBefore(this.#rows[place]!, this.#rows[places[middle]!]!)) start = middle + 1
-      else end = middle
+  add (index: number): void {
+    if (this.#count === this.#indexes.length) {
+      this.#indexes = copied(this.#indexes, new Uint32Array(Math.max(sizeMin, 2 * this.#count)))
     }
-    return start
+    this.#up(index, this.#count++)
   }
 
-  add (row: number): void {
-    if (this.#count === this.#rows.length) {
-      this.#rows = copied(this.#rows, new Uint32Array(Math.max(sizeMin, 2 * this.#count)))
-    }
-    this.#up(row, this.#count++)
-  }
-
-  /** The row is in this heap; its columns may have changed since it was added. */
-  remove (row: number): void {
-    const last = this.#rows[--this.#count]!
-    const { length } = this.#rows
-    if (length > sizeMin && this.#count <= length / 8) this.#rows = this.#rows.slice(0, length / 2)
-    if (last === row) return
-    const place = this.#places.get(row)
-    if (place > 0 && this.#isBefore(last, this.#rows[(place - 1) >> 1]!)) this.#up(last, place)
+  /** The index is in this heap; its columns may have changed since it was added. */
+  remove (index: number): void {
+    const last = this.#indexes[--this.#count]!
+    const { length } = this.#indexes
+    if (length > this.#shrinkAbove && this.#count <= length / 8) this.#indexes = this.#indexes.slice(0, length / 2)
+    if (last === index) return
+    const place = this.#places?.of[index] ?? 0
+    if (place > 0 && this.#isBefore(last, this.#indexes[(place - 1) >> 1]!)) this.#up(last, place)
     else this.#down(last, place)
   }
 
-  /** A row of this heap has another number, and the same columns. */
+  /** The owner has moved the columns of an entry to another index. */
   replace (from: number, to: number): void {
-    this.#put(to, this.#places.get(from))
+    this.#put(to, this.#places!.of[from]!)
   }
 
-  #up (row: number, from: number): void {
+  #up (index: number, from: number): void {
     let place = from
     while (place > 0) {
       const parent = (place - 1) >> 1
-      if (!this.#isBefore(row, this.#rows[parent]!)) break
-      this.#put(this.#rows[parent]!, place)
+      if (!this.#isBefore(index, this.#indexes[parent]!)) break
+      this.#put(this.#indexes[parent]!, place)
       place = parent
     }
-    this.#put(row, place)
+    this.#put(index, place)
   }
 
-  #down (row: number, from: number): void {
+  #down (index: number, from: number): void {
     let place = from
     for (;;) {
       let child = 2 * place + 1
       if (child >= this.#count) break
-      if (child + 1 < this.#count && this.#isBefore(this.#rows[child + 1]!, this.#rows[child]!)) child++
-      if (!this.#isBefore(this.#rows[child]!, row)) break
-      this.#put(this.#rows[child]!, place)
+      if (child + 1 < this.#count && this.#isBefore(this.#indexes[child + 1]!, this.#indexes[child]!)) child++
+      if (!this.#isBefore(this.#indexes[child]!, index)) break
+      this.#put(this.#indexes[child]!, place)
       place = child
     }
-    this.#put(row, place)
+    this.#put(index, place)
   }
 
-  #put (row: number, place: number): void {
-    this.#rows[place] = row
-    this.#places.set(row, place)
+  #put (index: number, place: number): void {
+    this.#indexes[place] = index
+    if (this.#places !== undefined) this.#places.of[index] = place
+  }
+}
+
+/** Yields the positions of a binary heap with `count` entries in sorted order, in O(log k) for the k-th one. */
+export function* placesInOrder (count: number, isBefore: IndexOrder): Generator<number> {
+  const next = new IndexHeap(isBefore)
+  if (count > 0) next.add(0)
+  for (let place = next.first; place !== -1; place = next.first) {
+    next.remove(place)
+    yield place
+    for (const child of [2 * place + 1, 2 * place + 2]) if (child < count) next.add(child)
   }
 }

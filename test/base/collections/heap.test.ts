@@ -31,3 +31,16 @@ t.test('any additions and removals leave the items in order', async t => {
   )
   t.pass()
 })
+
+t.test('items without a place leave by rank, subrank and id, and get no place', async t => {
+  const keys: Array<[number, number, number]> = [[1, 5, 9], [2, 0, 8], [2, 1, 3], [2, 1, 4], [3, 0, 0]]
+  const items = (): HeapItem[] => keys.map(([rank, subrank, id]) => ({ rank, subrank, id }))
+  const heap = new Heap<HeapItem>()
+  for (const item of items().reverse()) heap.add(item)
+  const removed: HeapItem[] = []
+  for (let first = heap.first; first !== undefined; first = heap.first) {
+    heap.remove(first)
+    removed.push(first)
+  }
+  t.strictSame(removed, items())
+})

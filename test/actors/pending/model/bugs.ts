@@ -48,7 +48,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /has other rows than its log says/
   },
   'a row is known by its number alone': {
-    changes: change('deliveries.ts', ' || table.id(row) !== id || table.due(row) !== due.due', ''),
+    changes: change('deliveries.ts', ' || table.id(row) !== id || table.due(row) !== due.rank', ''),
     scenario: 'a number used again',
     found: /./
   },

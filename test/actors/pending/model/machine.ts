@@ -13,11 +13,14 @@ const smallBounds: readonly Change[] = [
   { file: 'log-fold.ts', find: 'unsavedBytesMax: 1 << 20', replace: 'unsavedBytesMax: 0' }
 ]
 
+/** The model sees the private state of these alone. */
+const modules = ['pending', 'actors/pending', 'base/collections/heap.ts']
+
 let plain: PendingClass | undefined
 
 export async function loadPending (changes: readonly Change[] = []): Promise<PendingClass> {
   if (changes.length === 0 && plain !== undefined) return plain
-  const load = makeVariant(['pending', 'actors/pending'], [...smallBounds, ...changes])
+  const load = makeVariant(modules, [...smallBounds, ...changes])
   const { Pending } = await load<{ readonly Pending: PendingClass }>('actors/pending/pending.ts')
   if (changes.length === 0) plain = Pending
   return Pending
