@@ -21,6 +21,7 @@ import { ValueBatch } from '../record/value-batch.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Decided, LogEntries, StateMachine } from './log-entries.ts'
 import { LogTrimming, type TrimmingOptions } from './log-trimming.ts'
+import { ReadIndexQueue } from './read-index-queue.ts'
 import type { Replica, ReplicaMessage, ReplicaOwner } from './replica.ts'
 
 export type { Decided, StateMachine } from './log-entries.ts'
@@ -54,11 +55,6 @@ const waitingMax = 50_000
 /** What one turn decides goes into one batch, up to this size. */
 const batchBytesMax = 1 << 20
 
-interface Read {
-  readonly round: number
-  readonly current: Decided
-}
-
 export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implements Decisions<Entry>, ReplicaOwner {
   readonly #options: StateMachineOptions<Entry, Machine>
   readonly #replica: Replica
@@ -70,8 +66,8 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
   readonly #batch = new ValueBatch()
   #gathered: Entry[] = []
   #gatheredFor: Decided[] = []
-  /** In the order in which they were asked. */
-  #reads: Read[] = []
+  readonly #reads: ReadIndexQueue<Decided>
+  /** Decisions whose outcome has not been reported. */
   #waiting = 0
   #upkeepSet = false
   /** Set while a message is handled. */
@@ -81,6 +77,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     this.#options = options
     this.#replica = options.replica
     this.#entries = options.entries
+    this.#reads = new ReadIndexQueue(options.replica, waitingMax)
     this.#trimming = new LogTrimming(options, out => this.#appendEmpty(out))
     this.#replica.own(this)
   }
@@ -92,7 +89,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   /** It leads and knows everything. Ask before {@link read}, and before a decision without entries. */
   get canRead (): boolean {
-    return this.#term !== 0 && this.#waiting < waitingMax
+    return this.#term !== 0 && !this.#reads.isFull(this.#waiting)
   }
 
   /** Also its log takes entries. Ask before {@link decide}. */
@@ -130,9 +127,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   read (current: Decided, out: Outbox): void {
     assert(this.#term !== 0, 'only the leader knows the present state')
-    const round = this.#replica.readIndex(out)
-    this.#waiting++
-    this.#reads.push({ round, current })
+    const round = this.#reads.add(current, out)
     // Whoever has nobody to ask hears no answer that could end the wait.
     if (round <= this.#replica.confirmedRound) out.turnEnd()
   }
@@ -158,9 +153,7 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     const { role, term } = this.#replica
     if (this.#term !== 0 && (role !== 'leader' || term !== this.#term)) this.#resign(out)
     for (const decided of this.#entries.commit(this.#replica.highWatermark)) this.#tell(decided, true, out)
-    while (this.#reads.length > 0 && this.#reads[0]!.round <= this.#replica.confirmedRound) {
-      this.#tell(this.#reads.shift()!.current, true, out)
-    }
+    while (this.#reads.hasReady()) this.#reads.take()(true, out)
     if (
       this.#term === 0 && role === 'leader' && this.#replica.established && this.#entries.pendingCount === 0 &&
       this.#mayLead
@@ -220,12 +213,13 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
 
   #resign (out: Outbox): void {
     this.#term = 0 as Term
-    const waiting = [...this.#entries.takeDecided(), ...this.#gatheredFor, ...this.#reads.map(({ current }) => current)]
+    const waiting = [...this.#entries.takeDecided(), ...this.#gatheredFor]
+    const reads = this.#reads.clear()
     this.#batch.clear()
     this.#gathered = []
     this.#gatheredFor = []
-    this.#reads = []
     for (const decided of waiting) this.#tell(decided, false, out)
+    for (const current of reads) current(false, out)
     this.#options.deposed(out)
   }
 

@@ -16,7 +16,6 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
-import type { Confirmed } from './confirmed.ts'
 import { type JobBodies, jobBytes } from './job-bodies.ts'
 import type { JobEntries } from './job-entries.ts'
 import type { JobLimits } from './job-limits.ts'
@@ -70,7 +69,8 @@ export interface ClaimsOptions {
   readonly entries: JobEntries
   readonly bodies: JobBodies
   readonly reservations: Reservations
-  readonly confirmed: Confirmed
+  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
+  readonly confirm: (out: Outbox, respond: () => void) => void
   readonly jobLimits: JobLimits
   /** Of a reservation that begins now; monotonic. */
   readonly deadlineOf: (row: number) => number
@@ -222,7 +222,7 @@ export class Claims {
       open.isAbandoned = false
       return true
     }
-    const { reservations, bodies, busy, store, deadlineOf, confirmed } = this.#options
+    const { reservations, bodies, busy, store, deadlineOf, confirm } = this.#options
     const again = reservations.with(request.token)
     if (again.length === 0) return false
     // Its time is over, perhaps: that is being written.
@@ -238,7 +238,7 @@ export class Claims {
     const jobs = rows.map(row => describe(row, store()))
     bodies.read(rows, store(), out, read => {
       // Another one may lead by now, and have given them to somebody else.
-      confirmed.add(out, () => {
+      confirm(out, () => {
         // Their time may be over by now.
         if (
           !rows.every((row, i) =>
@@ -338,7 +338,7 @@ export class Claims {
   }
 
   #settle (claim: Claim, out: Outbox): void {
-    const { confirmed, reservations, deadlineOf, busy } = this.#options
+    const { confirm, reservations, deadlineOf, busy } = this.#options
     const { request, jobs } = claim
     if (claim.timer !== undefined) out.cancel(claim.timer)
     this.#forget(claim)
@@ -350,7 +350,7 @@ export class Claims {
     }
     // That there is nothing is true only while this replica leads, and once the claims that took the last jobs are
     // committed.
-    const answerNothing = (): void => confirmed.add(out, () => this.#answer(request, ErrorCode.NONE, [], out))
+    const answerNothing = (): void => confirm(out, () => this.#answer(request, ErrorCode.NONE, [], out))
     const row = claim.tubes.map(tube => tube.lastPicked('ready')).find(row => busy.has(row))
     if (row === undefined) answerNothing()
     else busy.wait(row, answerNothing)

@@ -17,12 +17,12 @@ import type { Offset } from '../../base/domain/ids.ts'
 import { featureRange } from '../../base/versions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
+import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, Reply, TimerId } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Claims, type Claim, type ClaimOver, type JobAgain } from './claims.ts'
-import { Confirmed } from './confirmed.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobChanges } from './job-changes.ts'
 import { JobEntries } from './job-entries.ts'
@@ -107,7 +107,8 @@ export class JobQueue {
   readonly #entries: JobEntries
   readonly #bodies: JobBodies
   readonly #reservations = new Reservations()
-  readonly #confirmed: Confirmed
+  /** Each belongs to a request in flight, and those are limited. */
+  readonly #reads: ReadIndexQueue<() => void>
   readonly #claims: Claims
   readonly #views: JobViews
   readonly #newJobs: NewJobs
@@ -132,7 +133,7 @@ export class JobQueue {
     this.#busy = busy
     this.#entries = new JobEntries(replica, busy, () => this.#store.rows)
     this.#bodies = new JobBodies(replica, reads)
-    this.#confirmed = new Confirmed(replica)
+    this.#reads = new ReadIndexQueue(replica)
     this.#histories = new JobHistories(jobLimits.historiesMax)
     const parts = {
       replica,
@@ -145,7 +146,7 @@ export class JobQueue {
       entries: this.#entries,
       bodies: this.#bodies,
       reservations: this.#reservations,
-      confirmed: this.#confirmed,
+      confirm: this.#confirm.bind(this),
       histories: this.#histories
     }
     this.#claims = new Claims({ ...parts, deadlineOf: row => this.#deadlineOf(row) })
@@ -220,7 +221,7 @@ export class JobQueue {
     this.#newJobs.stop()
     this.#entries.clear()
     this.#bodies.stop()
-    this.#confirmed.stop()
+    this.#reads.clear()
     this.#histories.clear()
     // A follower keeps no tubes.
     this.#tubes = new Tubes(this.#store.rows)
@@ -271,6 +272,16 @@ export class JobQueue {
     }
   }
 
+  /** Delays a response that is true only if this replica still leads. */
+  #confirm (out: Outbox, respond: () => void): void {
+    this.#reads.add(respond, out)
+    out.turnEnd()
+  }
+
+  #serveReads (): void {
+    while (this.#reads.hasReady(this.#store.end)) this.#reads.take()()
+  }
+
   #answer (request: JobRequest, reply: Reply, out: Outbox): void {
     // The lead was lost meanwhile: it was told so.
     if (this.#open.delete(request)) out.tell(request.replyTo, reply)
@@ -287,7 +298,7 @@ export class JobQueue {
   }
 
   #read (request: FindJob | ListTubes, out: Outbox): void {
-    const read = (): void => this.#confirmed.add(out, () => {
+    const read = (): void => this.#confirm(out, () => {
       this.#views.answer(request, this.#now, this.#dateMs, out, reply => this.#answer(request, reply, out))
     })
     // A job with an entry in flight is missing from the order of its state, although nothing is committed yet.
@@ -313,7 +324,7 @@ export class JobQueue {
       )
     // That nothing could be done may be so here alone.
     if (isDone) say()
-    else this.#confirmed.add(out, say)
+    else this.#confirm(out, say)
   }
 
   #claimOne (request: ClaimJob, out: Outbox): void {
@@ -369,7 +380,7 @@ export class JobQueue {
     }
     this.#reservations.extend(reservation, this.#deadlineOf(row))
     // If another replica leads by now, its deadline is another one.
-    this.#confirmed.add(out, () => {
+    this.#confirm(out, () => {
       const isHeld = this.#reservations.of(row) === reservation && reservation.abandoned === undefined
       if (!isHeld || this.#busy.has(row)) return this.#extend(request, out)
       // The worker counts its TTR from the response, however long the confirmation took.
@@ -409,7 +420,7 @@ export class JobQueue {
     if (open > 0) out.turnEnd()
     else if (busy !== -1) this.#busy.wait(busy, () => this.#kick(kick, out))
     else {
-      this.#confirmed.add(
+      this.#confirm(
         out,
         () =>
           this.#answer(
@@ -435,7 +446,7 @@ export class JobQueue {
     this.#look(out)
     const held = request.tokens.flatMap(token => this.#reservations.with(token))
     // If another replica leads by now, it does not know that.
-    if (held.length === 0) return this.#confirmed.add(out, () => this.#done(request, true, out))
+    if (held.length === 0) return this.#confirm(out, () => this.#done(request, true, out))
     const inFlight = held.filter(({ row }) => this.#busy.has(row))
     let open = inFlight.length
     if (open === 0) this.#fail(request, out)
@@ -528,9 +539,8 @@ export class JobQueue {
   /** The store or the others have gone on: some can be answered. */
   advance (out: Outbox): void {
     if (!this.#isReady) return
-    const { end } = this.#store
-    this.#newJobs.advance(end, out)
-    this.#confirmed.advance(end)
+    this.#newJobs.advance(this.#store.end, out)
+    this.#serveReads()
     this.#look(out)
   }
 
@@ -544,7 +554,7 @@ export class JobQueue {
       this.#newJobs.flush(dateMs, out)
       this.#entries.flush(dateMs, out)
     }
-    this.#confirmed.advance(this.#store.end)
+    this.#serveReads()
   }
 
   received (message: JobEvent, out: Outbox): void {

@@ -11,7 +11,6 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
-import type { Confirmed } from './confirmed.ts'
 import type { JobBodies } from './job-bodies.ts'
 import { type JobEntries, putBytesMax } from './job-entries.ts'
 import type { JobLimits } from './job-limits.ts'
@@ -50,7 +49,8 @@ export interface NewJobsOptions {
   readonly store: () => PendingStore
   readonly entries: JobEntries
   readonly bodies: JobBodies
-  readonly confirmed: Confirmed
+  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
+  readonly confirm: (out: Outbox, respond: () => void) => void
   /** Knows on every replica the highest number that a job was ever given. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
@@ -86,7 +86,7 @@ export class NewJobs {
    * @param jobs     the request's own, or copies of them
    */
   put (request: PutJobs, hasRoom: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, bodies, confirmed, state, answer, refuse } = this.#options
+    const { replica, store, entries, bodies, confirm, state, answer, refuse } = this.#options
     const { rows } = store()
     const bytes = jobs.reduce((sum, { body }) => sum + body.length, 0)
     if (bytes > putBytesMax) return refuse(request, ErrorCode.MESSAGE_TOO_LARGE, out)
@@ -151,7 +151,7 @@ export class NewJobs {
     const newJobs = ids.length - (known?.length ?? 0)
     const keys = own === undefined ? nothing : [...own.keys()]
     const put = { request, ids, known: known ?? nothing, newJobs, newTubes, bytes: allBytes, keys, end: 0 }
-    if (newJobs === 0) return confirmed.add(out, () => answer(put, out))
+    if (newJobs === 0) return confirm(out, () => answer(put, out))
     this.#add(put, 1)
     this.#ofTurn.push(put)
     out.turnEnd()

@@ -4,7 +4,6 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { Claim } from './claims.ts'
-import type { Confirmed } from './confirmed.ts'
 import type { JobEntries } from './job-entries.ts'
 import type { PauseTube } from './messages.ts'
 import type { NewJobs } from './new-jobs.ts'
@@ -20,7 +19,8 @@ export interface PausesOptions {
   readonly tubes: () => Tubes<Claim>
   readonly entries: JobEntries
   readonly newJobs: NewJobs
-  readonly confirmed: Confirmed
+  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
+  readonly confirm: (out: Outbox, respond: () => void) => void
   readonly dateMs: () => number
   readonly done: (request: PauseTube, isDone: boolean, out: Outbox) => void
   /** Refuses a request because the log takes no entries now. */
@@ -38,7 +38,7 @@ export class Pauses {
   }
 
   ask (request: PauseTube, out: Outbox): void {
-    const { replica, busy, tubes, entries, newJobs, confirmed, dateMs, done, fail } = this.#options
+    const { replica, busy, tubes, entries, newJobs, confirm, dateMs, done, fail } = this.#options
     const { pauseMs, tube: name } = request
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
@@ -51,7 +51,7 @@ export class Pauses {
     if (!replica.canAppend) return fail(request, out)
     const committed = (): void => this.#answer(request, out)
     // Nothing is written, and a newer leader may have paused the tube.
-    if (row === -1 && pauseMs <= 0) return confirmed.add(out, committed)
+    if (row === -1 && pauseMs <= 0) return confirm(out, committed)
     if (row === -1) {
       newJobs.putPause(this.#nextId++, request, dateMs())
       this.#waiting.set(name, [])

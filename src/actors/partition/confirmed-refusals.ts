@@ -5,6 +5,7 @@
  * has said yes was true when the request came.
  */
 import type { Outbox } from '../../runtime/actor.ts'
+import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Append, EpochEnd, Fetch } from './messages.ts'
 
@@ -14,62 +15,42 @@ export type Refused = Fetch | EpochEnd | RefusedAppend
 /** @param confirmed  this leads: nobody else can, or a majority has said so since the request came */
 export type AnswerRefused = (refused: Refused, confirmed: boolean, out: Outbox) => void
 
-interface Unconfirmed {
-  readonly round: number
-  readonly refused: Refused
-}
+/** Requests that may wait for the confirmation. */
+const waitingMax = 1000
 
 export class ConfirmedRefusals {
   readonly #replica: Replica
-  readonly #max: number
   readonly #answer: AnswerRefused
-  /** In the order in which they came. */
-  #open: Unconfirmed[] = []
+  readonly #waiting: ReadIndexQueue<Refused>
 
-  /** @param max  requests that may wait */
-  constructor (replica: Replica, max: number, answer: AnswerRefused) {
+  constructor (replica: Replica, answer: AnswerRefused) {
     this.#replica = replica
-    this.#max = max
     this.#answer = answer
+    this.#waiting = new ReadIndexQueue(replica, waitingMax)
   }
 
   get count (): number {
-    return this.#open.length
+    return this.#waiting.count
   }
 
-  /** Who is alone knows that it leads, and answers at once. So does who cannot find it out. */
+  /** Responds at once if this is the only replica, or if leadership cannot be confirmed. */
   refuse (refused: Refused, out: Outbox): void {
-    const { isAlone } = this.#replica
-    if (isAlone || !this.#add(refused, out)) this.#answer(refused, isAlone, out)
-  }
-
-  /** @returns false: there is no room, or it cannot be found out, as this does not lead or does not know yet what earlier leaders committed */
-  #add (refused: Refused, out: Outbox): boolean {
-    const { role, established } = this.#replica
-    if (this.#open.length >= this.#max || role !== 'leader' || !established) return false
-    this.#open.push({ round: this.#replica.readIndex(out), refused })
-    return true
+    const { isAlone, role, established } = this.#replica
+    if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#answer(refused, isAlone, out)
+    else this.#waiting.add(refused, out)
   }
 
   remove (replyTo: number, correlation: number): void {
-    const at = this.#open.findIndex(({ refused }) => refused.replyTo === replyTo && refused.correlation === correlation)
-    if (at >= 0) this.#open.splice(at, 1)
+    this.#waiting.cancel(refused => refused.replyTo === replyTo && refused.correlation === correlation)
   }
 
   /** Leader only: answers those that came before a majority said that it leads. */
   advanced (out: Outbox): void {
-    if (this.#open.length === 0) return
-    const { confirmedRound } = this.#replica
-    const end = this.#open.findIndex(({ round }) => round > confirmedRound)
-    this.#take(end === -1 ? this.#open.length : end, true, out)
+    while (this.#waiting.hasReady()) this.#answer(this.#waiting.take(), true, out)
   }
 
   /** This is no leader any more. */
   deposed (out: Outbox): void {
-    this.#take(this.#open.length, false, out)
-  }
-
-  #take (count: number, confirmed: boolean, out: Outbox): void {
-    for (const { refused } of this.#open.splice(0, count)) this.#answer(refused, confirmed, out)
+    for (const refused of this.#waiting.clear()) this.#answer(refused, false, out)
   }
 }

@@ -27,6 +27,7 @@ import { firstDue, firstHalves } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import { ControlType } from '../../record/control-types.ts'
+import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
@@ -37,14 +38,6 @@ const questionsMax = 1000
 export const listedMax = 1000
 /** Rows that are looked at in a turn, and those of one request more. */
 const rowsPerTurnMax = 16_384
-
-interface Question {
-  readonly request: PendingRequest
-  /** Exclusive: the store has to have taken this in. */
-  readonly end: number
-  /** In which others confirm that this replica leads. */
-  readonly round: number
-}
 
 /** A request whose messages are not all answered for. */
 interface Open {
@@ -59,7 +52,7 @@ export class Questions {
   readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
   readonly #deliver: (row: number) => void
   #nowMs = 0
-  #waiting: Question[] = []
+  readonly #waiting: ReadIndexQueue<PendingRequest>
   /** Begun: some of their messages wait for an entry of theirs, or of somebody else's. */
   readonly #open = new Set<Open>()
   readonly #ends = new EntryWriter()
@@ -74,28 +67,29 @@ export class Questions {
   ) {
     this.#limits = limits
     this.#replica = replica
+    this.#waiting = new ReadIndexQueue(replica, questionsMax)
     this.#busy = busy
     this.#deliver = deliver
   }
 
   get count (): number {
-    return this.#waiting.length + this.#open.size
+    return this.#waiting.count + this.#open.size
   }
 
   /** Takes in a request that came to the leader. */
   ask (request: PendingRequest, out: Outbox): void {
     // What an earlier leader has committed is not known yet.
     if (!this.#replica.established) return out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
-    if (this.count >= questionsMax) {
+    if (this.#waiting.isFull(this.#open.size)) {
       return out.tell(request.replyTo, refusal(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED))
     }
-    this.#waiting.push({ request, end: this.#replica.highWatermark, round: this.#replica.readIndex(out) })
+    this.#waiting.add(request, out)
     out.turnEnd()
   }
 
   /** Whether the oldest can be answered now, or something can be written for those whose row has become free. */
   isDue (store: PendingStore): boolean {
-    return (this.#ends.count + this.#changes.count > 0 && this.#replica.canAppend) || this.#isAnswerable(store)
+    return (this.#ends.count + this.#changes.count > 0 && this.#replica.canAppend) || this.#waiting.hasReady(store.end)
   }
 
   /**
@@ -104,8 +98,8 @@ export class Questions {
    */
   answer (store: PendingStore, totals: () => PendingTotals, nowMs: number, out: Outbox): void {
     this.#nowMs = nowMs
-    for (let left = rowsPerTurnMax; left > 0 && this.#isAnswerable(store);) {
-      const { request } = this.#waiting.shift()!
+    for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
+      const request = this.#waiting.take()
       left -= request.kind === 'pending-ask' ? request.messages.length : store.rows.end
       if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
@@ -119,16 +113,11 @@ export class Questions {
 
   /** The lead is lost: nobody knows what becomes of what was begun. */
   stop (out: Outbox): void {
-    const requests = [...this.#waiting.splice(0), ...this.#open].map(({ request }) => request)
+    const requests = [...this.#waiting.clear(), ...Array.from(this.#open, ({ request }) => request)]
     this.#open.clear()
     this.#ends.clear()
     this.#changes.clear()
     for (const request of requests) out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
-  }
-
-  #isAnswerable (store: PendingStore): boolean {
-    const oldest = this.#waiting[0]
-    return oldest !== undefined && oldest.round <= this.#replica.confirmedRound && oldest.end <= store.end
   }
 
   #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {

@@ -53,12 +53,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /./
   },
   'a question is answered without asking others': {
-    changes: change('questions.ts', 'oldest.round <= this.#replica.confirmedRound && ', ''),
+    changes: change('read-index-queue.ts', 'oldest.round <= this.#replica.confirmedRound && ', ''),
     scenario: 'a question',
     found: /a client was told/
   },
   'a question is answered before the store has read what was committed': {
-    changes: change('questions.ts', ' && oldest.end <= store.end', ''),
+    changes: change('read-index-queue.ts', ' && oldest.readIndex <= appliedEnd', ''),
     scenario: 'slow reads of the log',
     budget: { put: 1, query: 1 },
     found: /a client was told/

@@ -14,7 +14,7 @@ const smallBounds: readonly Change[] = [
 ]
 
 /** The model sees the private state of these alone. */
-const modules = ['pending', 'actors/pending', 'base/collections/heap.ts']
+const modules = ['pending', 'actors/pending', 'base/collections/heap.ts', 'replica/read-index-queue.ts']
 
 let plain: PendingClass | undefined
 
