@@ -4,26 +4,12 @@ import type { MemberId, Term, TopicId } from '../../base/domain/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import {
   noNode,
-  type AllocateProducerId,
-  type AlterConfigs,
-  type AssignSlots,
-  type AlterReassignments,
+  type BrokerLeaving,
   type ControllerReply,
-  type CreateInternalTopic,
-  type CreatePartitions,
-  type CreateTopics,
-  type DeleteTopics,
-  type DescribeQuorum,
-  type DrainBroker,
-  type ElectLeaders,
-  type FinalizeFeature,
-  type Join,
-  type ListReassignments,
-  type ReadMetadata,
-  type RemoveBroker,
+  type ControllerRequest,
+  type SubscribeMetadata,
   type TopicRequest,
-  type TopicResult,
-  type TransferLeaders
+  type TopicResult
 } from './messages.ts'
 import type { GroupsOpened, OpenGroups } from './group-handover.ts'
 import type { RegisterBroker } from './registration.ts'
@@ -32,25 +18,7 @@ type Plain<M> = M extends unknown ? Omit<M, 'replyTo' | 'correlation'> : never
 
 /** What only the active controller can do, without the address of who asked: it may be on another broker. */
 export type ActiveRequest =
-  Plain<
-    CreateTopics |
-    CreateInternalTopic |
-    DeleteTopics |
-    CreatePartitions |
-    AlterConfigs |
-    AlterReassignments |
-    ListReassignments |
-    ElectLeaders |
-    TransferLeaders |
-    DrainBroker |
-    RemoveBroker |
-    FinalizeFeature |
-    DescribeQuorum |
-    AllocateProducerId |
-    AssignSlots |
-    Join |
-    ReadMetadata
-  > |
+  Plain<Exclude<ControllerRequest, BrokerLeaving | SubscribeMetadata>> |
   RegisterBroker |
   OpenGroups
 

@@ -1,18 +1,8 @@
 /** The metadata as a snapshot of them holds them. */
-import type { MemberId, NodeId, TopicId } from '../../../base/domain/ids.ts'
+import type { TopicId } from '../../../base/domain/ids.ts'
 import type { SlotTable } from '../../../base/domain/message-slots.ts'
 import type { Members } from './record.ts'
-import type { Assignment, BrokerState, MemberState, TopicState } from './state.ts'
-
-/** Everything of the state that cannot be derived from the rest of it. */
-export interface MetadataTables {
-  readonly topics: readonly TopicState[]
-  readonly brokers: readonly BrokerState[]
-  readonly members: ReadonlyArray<readonly [MemberId, MemberState]>
-  readonly names: ReadonlyArray<readonly [string, NodeId]>
-  readonly producerIdEnd: number
-  readonly featureLevel: number
-}
+import type { Assignment, MetadataTables, TopicState } from './state.ts'
 
 /** Partitions of a broker, by topic. */
 export type Held = ReadonlyArray<readonly [TopicId, readonly number[]]>

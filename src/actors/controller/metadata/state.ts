@@ -8,7 +8,6 @@ import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/do
 import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
 import { firstFeatureLevel } from '../../../base/versions.ts'
 import type { BrokerRegistration } from '../messages.ts'
-import type { MetadataTables } from './snapshot.ts'
 import type {
   BrokerRegistered,
   Members,
@@ -60,6 +59,16 @@ export interface MemberState {
   readonly directoryId: string
   /** False: a founder, of which the log has said nothing yet. */
   readonly registered: boolean
+}
+
+/** Everything of the state that cannot be derived from the rest of it. */
+export interface MetadataTables {
+  readonly topics: readonly TopicState[]
+  readonly brokers: readonly BrokerState[]
+  readonly members: ReadonlyArray<readonly [MemberId, MemberState]>
+  readonly names: ReadonlyArray<readonly [string, NodeId]>
+  readonly producerIdEnd: number
+  readonly featureLevel: number
 }
 
 /** Of one member, by what is meant: replicas that leave do not count, those that come do. */
