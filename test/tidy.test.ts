@@ -56,7 +56,8 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/actors/transactions/': ['src/broker/'],
   // What all kinds of partitions that take part in transactions have in common.
   'src/actors/participants/': ['src/actors/partition/', 'src/actors/groups/'],
-  // The pending store is a part of the partition's actor.
+  // Both are parts of the partition's actor. Jobs build on the pending store, which knows nothing of them.
+  'src/actors/jobs/': ['src/actors/partition/', 'src/broker/'],
   'src/actors/pending/': ['src/actors/partition/', 'src/actors/jobs/', 'src/broker/'],
   // Handlers of requests use what src/net/kafka/request-context.ts offers.
   'src/net/kafka/kafka-server.ts': ['src/broker/'],

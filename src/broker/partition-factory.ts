@@ -1,7 +1,7 @@
 /** Makes the partitions of a reactor thread from their specs: opens the log, replays it, and joins both to what the thread has. */
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
-import { nothingPending } from '../actors/pending/pending.ts'
+import { nothingPending } from '../actors/pending/pending-messages.ts'
 import { readsOf } from '../actors/pending/reads.ts'
 import { TurnShare } from '../actors/pending/turn-share.ts'
 import { BelievedDate } from '../actors/timing-wheel/believed-date.ts'

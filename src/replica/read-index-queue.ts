@@ -18,7 +18,7 @@ export class ReadIndexQueue<Read> {
   readonly #capacity: number
   #waiting: Array<{ readonly read: Read, readonly round: number, readonly readIndex: number }> = []
 
-  /** @param capacity  may be left out if the owner already limits the requests that it accepts */
+  /** @param capacity  the owner checks it with {@link isFull} before it adds a read */
   constructor (replica: Leader, capacity = Infinity) {
     this.#replica = replica
     this.#capacity = capacity

@@ -14,13 +14,9 @@ import { NumberMap } from '../../base/collections/number-map.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
-import type { BusyRows } from '../pending/busy-rows.ts'
-import type { PendingReplica } from '../pending/ports.ts'
-import { type JobBodies, jobBytes } from './job-bodies.ts'
-import type { JobEntries } from './job-entries.ts'
-import type { JobLimits } from './job-limits.ts'
+import { jobBytes } from './job-bodies.ts'
+import type { JobParts } from './job-parts.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobsClaimed } from './messages.ts'
-import type { Reservations } from './reservations.ts'
 import type { Tube, Tubes } from './tubes.ts'
 import { Unanswered } from './unanswered.ts'
 
@@ -61,17 +57,8 @@ export interface JobAgain extends Message {
   readonly id: number
 }
 
-export interface ClaimsOptions {
-  readonly replica: PendingReplica
-  readonly busy: BusyRows
-  readonly store: () => PendingStore
+export interface ClaimsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  readonly entries: JobEntries
-  readonly bodies: JobBodies
-  readonly reservations: Reservations
-  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
-  readonly confirm: (out: Outbox, respond: () => void) => void
-  readonly jobLimits: JobLimits
   /** Of a reservation that begins now; monotonic. */
   readonly deadlineOf: (row: number) => number
 }

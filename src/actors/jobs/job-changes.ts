@@ -12,10 +12,9 @@
  */
 import { jobCrashesLevel } from '../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../pending/entries.ts'
-import { type Rows, RowState } from '../../pending/rows.ts'
+import { RowState } from '../../pending/rows.ts'
 import type { Claim } from './claims.ts'
-import type { JobEntries } from './job-entries.ts'
-import type { JobHistories } from './job-histories.ts'
+import type { JobParts } from './job-parts.ts'
 import type { FinishJob } from './messages.ts'
 import { atOnce } from './new-jobs.ts'
 import type { Reservation } from './reservations.ts'
@@ -23,13 +22,9 @@ import type { Tubes } from './tubes.ts'
 
 type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
 
-export interface JobChangesOptions {
-  readonly rows: () => Rows
+export interface JobChangesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  readonly entries: JobEntries
-  readonly histories: JobHistories
   readonly featureLevel: () => number
-  readonly dateMs: () => number
 }
 
 /** Each method takes a row that is not busy, and makes it so until its entry is committed. */

@@ -13,7 +13,6 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/domain/ids.ts'
 import { featureRange } from '../../base/versions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
@@ -45,7 +44,7 @@ import {
   type KickJobs,
   type ListTubes
 } from './messages.ts'
-import { NewJobs, type Put } from './new-jobs.ts'
+import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
 import { Reservations } from './reservations.ts'
 import { type JobCounts, type Tube, Tubes } from './tubes.ts'
@@ -72,14 +71,6 @@ export interface JobsBegin extends Message {
   readonly kind: 'jobs-begin'
 }
 export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain
-const events: ReadonlySet<string> = new Set<JobEvent['kind']>([
-  'jobs-time',
-  'jobs-begin',
-  'job-bodies-read',
-  'claim-over',
-  'job-again'
-])
-export const isJobEvent = (message: Message): message is JobEvent => events.has(message.kind)
 
 export interface JobSettings {
   /** The cluster's feature level, as far as this broker knows it; the highest by default. */
@@ -87,12 +78,8 @@ export interface JobSettings {
   readonly jobLimits?: JobLimits
 }
 
-export interface JobQueueOptions extends JobSettings {
-  readonly replica: PendingReplica
+export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'replica' | 'state' | 'limits'> {
   readonly reads: PendingReads
-  /** Knows on every replica the highest number that a job was ever given. */
-  readonly state: { highestJob: number, pendingFrom: Offset | undefined }
-  readonly limits: () => { readonly pendingRowsMax: number }
 }
 
 interface Kick {
@@ -107,7 +94,7 @@ export class JobQueue {
   readonly #entries: JobEntries
   readonly #bodies: JobBodies
   readonly #reservations = new Reservations()
-  /** Each belongs to a request in flight, and those are limited. */
+  /** Responses that wait for ReadIndex, at most one for each request in flight. */
   readonly #reads: ReadIndexQueue<() => void>
   readonly #claims: Claims
   readonly #views: JobViews
@@ -182,7 +169,7 @@ export class JobQueue {
     return !this.#open.all.every(isRepeatable)
   }
 
-  /** Call it before the store applies entries, too: a TTR starts when its reservation is committed. */
+  /** Call it before each request and event, and before the store applies entries: a TTR starts when its reservation is committed. */
   setTime (now: number, dateMs: number): void {
     this.#now = now
     this.#dateMs = dateMs
@@ -235,15 +222,11 @@ export class JobQueue {
 
   // ---- requests
 
-  /**
-   * @param hasRoom  the disk has room for new jobs
-   * @param dateMs   milliseconds since 1970
-   */
-  ask (message: JobMessage, hasRoom: boolean, out: Outbox, now: number, dateMs: number): void {
-    this.setTime(now, dateMs)
+  /** @param hasRoom  the disk has room for new jobs */
+  ask (message: JobMessage, hasRoom: boolean, out: Outbox): void {
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
-      if (message.kind === 'use-tubes') this.#views.use(message, now)
+      if (message.kind === 'use-tubes') this.#views.use(message, this.#now)
       else if (message.isAbandoned === true) this.#claims.abandon(message.token, out)
       else this.#claims.end(message.token, out)
       return
@@ -254,7 +237,7 @@ export class JobQueue {
     this.#open.add(message)
     switch (message.kind) {
       case 'put-jobs':
-        return this.#newJobs.put(message, hasRoom, dateMs, out)
+        return this.#newJobs.put(message, hasRoom, this.#dateMs, out)
       case 'claim-job':
         return this.#claimOne(message, out)
       case 'finish-job':
@@ -545,14 +528,13 @@ export class JobQueue {
   }
 
   /** All requests of the turn are here: what they come to leaves as one batch of each kind. */
-  endTurn (out: Outbox, now: number, dateMs: number): void {
-    this.setTime(now, dateMs)
+  endTurn (out: Outbox): void {
     if (!this.#isReady) return
     // The log may have failed since the requests came, or the lead be handed over: what they come to is written in a moment, or never.
     if (this.#replica.canAppend) {
       this.#claims.advance(out)
-      this.#newJobs.flush(dateMs, out)
-      this.#entries.flush(dateMs, out)
+      this.#newJobs.flush(this.#dateMs, out)
+      this.#entries.flush(this.#dateMs, out)
     }
     this.#serveReads()
   }

@@ -2,13 +2,12 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { createdMsOf } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
-import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { type Claim, describe } from './claims.ts'
-import { type JobBodies, jobBytes } from './job-bodies.ts'
-import { type JobHistories, noHistory } from './job-histories.ts'
+import { jobBytes } from './job-bodies.ts'
+import { noHistory } from './job-histories.ts'
+import type { JobParts } from './job-parts.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
-import type { Reservations } from './reservations.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
 /** An edge that has said nothing for so long is gone. */
@@ -23,12 +22,8 @@ const reservationsMax = 100_000
 const agesMax = 65_536
 const tubeAgesMax = 4096
 
-export interface JobViewsOptions {
-  readonly store: () => PendingStore
+export interface JobViewsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  readonly bodies: JobBodies
-  readonly reservations: Reservations
-  readonly histories: JobHistories
 }
 
 export class JobViews {

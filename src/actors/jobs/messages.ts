@@ -258,7 +258,10 @@ const refusals = {
   'list-tubes': { kind: 'tubes-listed', tubes: [], omitted: 0 }
 } as const
 
-export function refuse ({ kind, replyTo, correlation }: JobRequest, errorCode: number, out: Outbox): void {
+/** Responds with an error, unless the message expects no response. */
+export function refuse (message: JobMessage, errorCode: number, out: Outbox): void {
+  if (!('replyTo' in message)) return
+  const { kind, replyTo, correlation } = message
   const reply: Reply & { readonly errorCode: number } = { ...refusals[kind], correlation, errorCode }
   out.tell(replyTo, reply)
 }

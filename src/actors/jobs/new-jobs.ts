@@ -7,13 +7,9 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { RowState } from '../../pending/rows.ts'
-import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { BusyRows } from '../pending/busy-rows.ts'
-import type { PendingReplica } from '../pending/ports.ts'
-import type { JobBodies } from './job-bodies.ts'
-import { type JobEntries, putBytesMax } from './job-entries.ts'
-import type { JobLimits } from './job-limits.ts'
+import { putBytesMax } from './job-entries.ts'
+import type { JobParts } from './job-parts.ts'
 import type { NewJob, PauseTube, PutJobs } from './messages.ts'
 
 /** What stands in the log as due of a job that is ready at once: no clock that jumps makes it wait. */
@@ -43,18 +39,10 @@ interface PutUnderWay extends Put {
   readonly keys: readonly string[]
 }
 
-export interface NewJobsOptions {
-  readonly replica: PendingReplica
-  readonly busy: BusyRows
-  readonly store: () => PendingStore
-  readonly entries: JobEntries
-  readonly bodies: JobBodies
-  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
-  readonly confirm: (out: Outbox, respond: () => void) => void
+export interface NewJobsOptions extends JobParts {
   /** Knows on every replica the highest number that a job was ever given. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
-  readonly jobLimits: JobLimits
   readonly answer: (put: Put, out: Outbox) => void
   readonly refuse: (request: PutJobs, errorCode: number, out: Outbox) => void
 }

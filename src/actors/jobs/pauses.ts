@@ -1,10 +1,7 @@
 /** Pauses of tubes. Each is a row, so that it is replicated like a job. A request is answered after its own commit. */
-import type { Rows } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { BusyRows } from '../pending/busy-rows.ts'
-import type { PendingReplica } from '../pending/ports.ts'
 import type { Claim } from './claims.ts'
-import type { JobEntries } from './job-entries.ts'
+import type { JobParts } from './job-parts.ts'
 import type { PauseTube } from './messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 import type { Tube, Tubes } from './tubes.ts'
@@ -12,16 +9,9 @@ import type { Tube, Tubes } from './tubes.ts'
 /** Ids of pauses are above those of all jobs. */
 const firstId = 2 ** 52
 
-export interface PausesOptions {
-  readonly replica: PendingReplica
-  readonly busy: BusyRows
-  readonly rows: () => Rows
+export interface PausesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  readonly entries: JobEntries
   readonly newJobs: NewJobs
-  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
-  readonly confirm: (out: Outbox, respond: () => void) => void
-  readonly dateMs: () => number
   readonly done: (request: PauseTube, isDone: boolean, out: Outbox) => void
   /** Refuses a request because the log takes no entries now. */
   readonly fail: (request: PauseTube, out: Outbox) => void

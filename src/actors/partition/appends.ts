@@ -111,7 +111,7 @@ export class Appends {
     }
     const { delays, prepares = false } = append
     const delayed = limits.delaysByHeaders || delays === true || prepares
-      ? pending.take(records, prepares, limits, now, out)
+      ? pending.take(records, prepares, now, out)
       : undefined
     if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) {
       return this.#refuse(append, delayed.errorCode, out, delayed)

@@ -230,7 +230,6 @@ export type PartitionRequest =
   PendingRequest |
   HalfPoll |
   HalfPollEnd
-export type PartitionReply = Appended | Fetched | ListedOffset | EpochEnded | RecordsDeleted
 
 /** What wants an answer, unlike the end of a wait. */
 export type AnsweredRequest = Exclude<PartitionRequest, Unwatch | HalfPollEnd>

@@ -19,10 +19,9 @@ import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import { planCarry } from './carry-plan.ts'
-import type { PendingRetry } from './deliveries.ts'
 import type { PendingReads } from './reads.ts'
 import type { Room } from './room.ts'
-import { readBodies, type RowBodies } from './row-bodies.ts'
+import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -35,7 +34,6 @@ const stepRows = 65_536
 const pauseMs = 1
 /** While memory or the measurement of the disk allows no more. */
 const waitMs = 5
-const retryMs = 1000
 /** What the entry of a message or job with short names takes. */
 const usualEntryBytes = 56
 
@@ -63,6 +61,7 @@ export interface CarryOptions {
   readonly replica: PendingReplica
   readonly reads: PendingReads
   readonly share: TurnShare
+  /** The partition belongs to `__jobs`: its rows and entries have more columns. */
   readonly holdsJobs?: boolean
 }
 
@@ -182,7 +181,7 @@ export class Carry {
     if (left.length === 0) return
     // They stay where they are, and may have become due meanwhile.
     for (const row of left) this.#busy.free(row, out)
-    out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows: left, term: this.#replica.term })
+    retryLater(left, this.#replica, out)
     if (this.#replica.canAppend) this.#replica.cannotRead(table.segment(left[0]!) as Offset, out)
   }
 

@@ -21,10 +21,9 @@ import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
-import type { PendingMetrics } from './pending.ts'
 import type { PendingReads } from './reads.ts'
 import type { Room } from './room.ts'
-import { readBodies, type RowBodies } from './row-bodies.ts'
+import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -33,8 +32,6 @@ const deliveriesMax = 2
 const messagesBytesMax = 2 << 20
 /** Rows that are picked and not gone yet: more would only make the log of memory longer. Tests make it less. */
 export const deliveryLimits = { busyRowsMax: 65_536 }
-/** When a body that cannot be read is tried again. */
-const retryMs = 1000
 /** While memory or the measurement of the disk allows no more. */
 const waitMs = 5
 
@@ -56,10 +53,14 @@ export interface PendingBodiesRead extends Message {
 export interface PendingDeliver extends Message {
   readonly kind: 'pending-deliver'
 }
-export interface PendingRetry extends Message {
-  readonly kind: 'pending-retry'
-  readonly rows: readonly number[]
-  readonly term: number
+
+export interface PendingMetrics {
+  /** A pending message was delivered so long after it was due, in milliseconds. */
+  delivered(lateMs: number): void
+  /** Pending messages were cancelled, or rolled back. */
+  cancelled(): void
+  /** Deliveries failed, and are tried again. */
+  undelivered(count: number): void
 }
 
 export interface DeliveriesOptions {
@@ -268,6 +269,6 @@ export class Deliveries {
     this.failed += rows.length
     this.#metrics.undelivered(rows.length)
     for (const row of rows) this.#busy.free(row, out)
-    out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term: this.#replica.term })
+    retryLater(rows, this.#replica, out)
   }
 }

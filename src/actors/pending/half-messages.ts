@@ -27,18 +27,15 @@ import {
   type PendingMessage
 } from '../partition/messages.ts'
 import type { BusyRows } from './busy-rows.ts'
-import type { PendingRetry } from './deliveries.ts'
 import { describeRow } from './describe-row.ts'
 import type { PendingReads } from './reads.ts'
-import { readBodies, type RowBodies } from './row-bodies.ts'
+import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 
 /** Producers that may wait at one partition. */
 const pollsMax = 1000
 /** Of one answer; a larger message comes alone. */
 const checksMax = 100
 const checkedBytesMax = 1 << 20
-/** When a message that cannot be read is tried again. */
-const retryMs = 1000
 
 /** Producers that wait, or messages that are due while nobody does. */
 interface Group {
@@ -147,8 +144,11 @@ export class HalfMessages {
       messages.push({ ...message, attempts, dueMs })
       bodies.push(body)
     }
-    if (unread.length > 0) this.#tryAgain(unread, out)
-    if (unread.length > 0 && takes) this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
+    if (unread.length > 0) {
+      for (const row of unread) this.#busy.free(row, out)
+      retryLater(unread, this.#replica, out)
+      if (takes) this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
+    }
     // The poll may have been ended during the read, so it must not wait again.
     if (messages.length === 0) return this.#answer(check.poll, [], noRecords, out)
     this.#append(wallMs, out)
@@ -218,7 +218,7 @@ export class HalfMessages {
 
   /** All checks were in vain. */
   #doubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
-    if (!this.#replica.canAppend) return this.#retryLater(rows, out)
+    if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
     for (const row of rows) {
       this.#busy.add(row)
       this.#changes.change(table.id(row), Changed.state, { state: RowState.inDoubt })
@@ -239,15 +239,6 @@ export class HalfMessages {
       messages,
       records
     })
-  }
-
-  #tryAgain (rows: readonly number[], out: Outbox): void {
-    for (const row of rows) this.#busy.free(row, out)
-    this.#retryLater(rows, out)
-  }
-
-  #retryLater (rows: readonly number[], out: Outbox): void {
-    out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term: this.#replica.term })
   }
 }
 

@@ -3,6 +3,7 @@ import type { Effect, Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { isBody } from '../../pending/body.ts'
 import type { PendingStore } from '../../pending/store.ts'
+import type { Outbox } from '../../runtime/actor.ts'
 import type { PendingReplica } from './ports.ts'
 import type { PendingReads } from './reads.ts'
 
@@ -11,6 +12,18 @@ const gapBytesMax = 8192
 /** All gaps of one read together: they take memory too, and may be a hundred times as large as the bodies. */
 const gapsBytesMax = 1 << 20
 const pieceBytesMax = 1 << 20
+const retryMs = 1000
+
+export interface PendingRetry extends Message {
+  readonly kind: 'pending-retry'
+  readonly rows: readonly number[]
+  readonly term: number
+}
+
+/** Schedules rows again whose bodies could not be read, or whose entries the log did not take. */
+export function retryLater (rows: readonly number[], { term }: PendingReplica, out: Outbox): void {
+  out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term })
+}
 
 export interface RowBodies {
   readonly rows: readonly number[]

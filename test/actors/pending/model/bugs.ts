@@ -82,14 +82,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /has other rows than its log says/
   },
   'who hands over answers questions': {
-    changes: change('pending.ts', "this.#replica.role === 'leader' && (this.#isReady", '(this.#isReady'),
+    changes: change('pending-messages.ts', "this.replica.role === 'leader' && (this.isReady", '(this.isReady'),
     scenario: 'a hand-over',
     found: /only a leader is confirmed/
   },
   'a body that could not be read is not asked for again': {
     changes: change(
       'deliveries.ts',
-      "out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term: this.#replica.term })",
+      'retryLater(rows, this.#replica, out)',
       ''
     ),
     scenario: 'a body that cannot be read',
@@ -157,7 +157,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     found: /is open, and there is another entry about it/
   },
   'the lead is lost and rows stay busy': {
-    changes: change('pending.ts', 'this.#busy.clear()\n', '\n'),
+    changes: change('pending.ts', 'this.busy.clear()\n', '\n'),
     scenario: 'elected again',
     found: /never comes|waits for ever/
   }

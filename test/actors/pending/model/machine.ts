@@ -21,7 +21,9 @@ let plain: PendingClass | undefined
 export async function loadPending (changes: readonly Change[] = []): Promise<PendingClass> {
   if (changes.length === 0 && plain !== undefined) return plain
   const load = makeVariant(modules, [...smallBounds, ...changes])
-  const { Pending } = await load<{ readonly Pending: PendingClass }>('actors/pending/pending.ts')
-  if (changes.length === 0) plain = Pending
-  return Pending
+  const { PendingMessages } = await load<{ readonly PendingMessages: PendingClass }>(
+    'actors/pending/pending-messages.ts'
+  )
+  if (changes.length === 0) plain = PendingMessages
+  return PendingMessages
 }

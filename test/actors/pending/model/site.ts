@@ -1,5 +1,5 @@
 /**
- * One replica of a partition, as far as its pending messages are concerned: the real {@link Pending} over a log in memory. The model says
+ * One replica of a partition, as far as its pending messages are concerned: the real {@link PendingMessages} over a log in memory. The model says
  * what Raft would: who leads, what is committed, what the leader's log has. What the site waits for, reads, timers and the timing wheel, is a
  * message that the model lets arrive when it likes.
  */
@@ -8,8 +8,12 @@ import type { ActorId, Offset, Term } from '../../../../src/base/domain/ids.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
 import { PartitionState } from '../../../../src/actors/partition/partition-state.ts'
-import type { PendingAnswered, PendingAsk } from '../../../../src/actors/partition/messages.ts'
-import type { Pending, PendingEvent, PendingOptions } from '../../../../src/actors/pending/pending.ts'
+import type { HalfPoll, PendingAnswered, PendingAsk } from '../../../../src/actors/partition/messages.ts'
+import type {
+  PendingEvent,
+  PendingMessages,
+  PendingMessagesOptions
+} from '../../../../src/actors/pending/pending-messages.ts'
 import { TurnShare } from '../../../../src/actors/pending/turn-share.ts'
 import type { PendingReplica } from '../../../../src/actors/pending/ports.ts'
 import type { WheelAdd } from '../../../../src/actors/timing-wheel/messages.ts'
@@ -22,7 +26,7 @@ import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { SiteLog, type SiteLogOptions } from './site-log.ts'
 import { bodyText, describe } from './truth.ts'
 
-export type PendingClass = new(options: PendingOptions) => Pending
+export type PendingClass = new(options: PendingMessagesOptions) => PendingMessages
 
 const groupName = 'g'
 const wheelId = 2 as ActorId
@@ -51,7 +55,7 @@ export class Site implements PendingReplica {
   readonly #self: number
   readonly log: SiteLog
   state = new PartitionState()
-  pending: Pending
+  pending: PendingMessages
   role: PendingReplica['role'] = 'follower'
   term = 0 as Term
   highWatermark = 0 as Offset
@@ -275,7 +279,8 @@ export class Site implements PendingReplica {
   poll (): void {
     const correlation = ++this.#correlation
     this.questions.set(correlation, { action: 'poll', offset: -1, hasEnded: false })
-    this.pending.ask({ kind: 'half-poll', replyTo: clientId, correlation, group: groupName, limit: 1 }, this.#out)
+    const request: HalfPoll = { kind: 'half-poll', replyTo: clientId, correlation, group: groupName, limit: 1 }
+    this.pending.receive(request, this.#out, this.nowMs)
     this.#endTurns()
   }
 
@@ -283,13 +288,14 @@ export class Site implements PendingReplica {
   ask (action: PendingAsk['action'], offset: number, hasEnded: boolean): void {
     const correlation = ++this.#correlation
     this.questions.set(correlation, { action, offset, hasEnded })
-    this.pending.ask({
+    const request: PendingAsk = {
       kind: 'pending-ask',
       replyTo: clientId,
       correlation,
       action,
       messages: [{ offset, ownId: null, dueMs: this.nowMs + clockStepMs + delayMs }]
-    }, this.#out)
+    }
+    this.pending.receive(request, this.#out, this.nowMs)
     this.#endTurns()
   }
 
@@ -305,21 +311,21 @@ export class Site implements PendingReplica {
     const message = this.bag[index]!
     if (how !== 'again') this.bag.splice(index, 1)
     if (how === 'unread' && message.kind === 'pending-bodies-read') message.delivery.bodies.length = 0
-    this.pending.received(message, this.#out, this.nowMs)
+    this.pending.receive(message, this.#out, this.nowMs)
     this.#endTurns()
   }
 
   // ---- within
 
   #take (records: Uint8Array, text: string, index: number, prepares = false): void {
-    const taken = this.pending.take(records, prepares, limits, this.nowMs, this.#out)!
+    const taken = this.pending.take(records, prepares, this.nowMs, this.#out)!
     if (taken.errorCode === ErrorCode.NONE) {
       this.puts.push({ text, baseOffset: taken.baseOffset + index, end: taken.endOffset })
     }
     this.#advance()
   }
 
-  #begin (): Pending {
+  #begin (): PendingMessages {
     return new this.#Pending({
       replica: this,
       state: this.state,

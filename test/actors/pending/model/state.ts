@@ -12,10 +12,12 @@ type Fields = Readonly<Record<string, unknown>>
 /** The site itself and what it was made with, memory that is written before it is read, and what is only counted. */
 const passedOver: ReadonlySet<string> = new Set([
   '_options',
+  '_settings',
   '_replica',
+  'replica',
   '_reads',
   '_metrics',
-  '_out',
+  'out',
   'watcher',
   'correlation',
   '_batch',

@@ -1,0 +1,26 @@
+/** What the job queue shares with the components that serve its requests. */
+import type { Rows } from '../../pending/rows.ts'
+import type { PendingStore } from '../../pending/store.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import type { BusyRows } from '../pending/busy-rows.ts'
+import type { PendingReplica } from '../pending/ports.ts'
+import type { JobBodies } from './job-bodies.ts'
+import type { JobEntries } from './job-entries.ts'
+import type { JobHistories } from './job-histories.ts'
+import type { JobLimits } from './job-limits.ts'
+import type { Reservations } from './reservations.ts'
+
+export interface JobParts {
+  readonly replica: PendingReplica
+  readonly busy: BusyRows
+  readonly jobLimits: JobLimits
+  readonly store: () => PendingStore
+  readonly rows: () => Rows
+  readonly dateMs: () => number
+  readonly entries: JobEntries
+  readonly bodies: JobBodies
+  readonly reservations: Reservations
+  readonly histories: JobHistories
+  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
+  readonly confirm: (out: Outbox, respond: () => void) => void
+}

@@ -1,0 +1,129 @@
+/** The rows of a partition of `__jobs`. Every replica replays them; the leader runs a {@link JobQueue} over them. */
+import type { Message } from '../../base/effect.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Offset } from '../../base/domain/ids.ts'
+import type { PendingStatus } from '../../base/domain/pending-status.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import { Pending, type PendingOptions } from '../pending/pending.ts'
+import type { PendingRetry } from '../pending/row-bodies.ts'
+import { type JobEvent, JobQueue, type JobQueueOptions } from './job-queue.ts'
+import { isJobMessage, refuse, type JobMessage } from './messages.ts'
+import type { JobCounts } from './tubes.ts'
+
+export class PendingJobs extends Pending {
+  readonly #queue: JobQueue
+
+  constructor (options: PendingOptions & JobQueueOptions) {
+    super({ ...options, holdsJobs: true })
+    this.#queue = new JobQueue(options, this.busy)
+  }
+
+  /** Undefined unless this replica is a leader that is ready. */
+  get counts (): JobCounts | undefined {
+    return this.isReady ? this.#queue.counts : undefined
+  }
+  get isIdle (): boolean {
+    return this.#queue.isIdle
+  }
+  get hasUnrepeatable (): boolean {
+    return this.#queue.hasUnrepeatable
+  }
+  /** Jobs have no consumers that could still need the files. */
+  override get needsPromptRetention (): boolean {
+    return true
+  }
+
+  /** Clients cannot append to an internal topic, so there are no delayed messages. */
+  take (): undefined {}
+
+  override receive (message: Message, out: Outbox, now: number): boolean {
+    this.#setTime(now)
+    const event = message as JobEvent | PendingRetry
+    switch (event.kind) {
+      case 'jobs-time':
+      case 'jobs-begin':
+      case 'job-bodies-read':
+      case 'claim-over':
+      case 'job-again':
+        if (this.#isServing) this.#queue.received(event, out)
+        break
+      case 'pending-retry':
+        // Jobs that could not be carried have kept their places in their tubes.
+        this.goOn(out, now)
+        break
+      default:
+        if (!isJobMessage(message)) return super.receive(event satisfies never, out, now)
+        this.#ask(message, out)
+    }
+    return true
+  }
+
+  override advance (out: Outbox, now: number): void {
+    this.#setTime(now)
+    super.advance(out, now)
+  }
+
+  endTurn (out: Outbox, now: number): void {
+    this.#setTime(now)
+    if (this.#isServing) this.#queue.endTurn(out)
+  }
+
+  set (row: number): void {
+    if (!this.#isServing) return
+    this.#queue.set(row, this.out)
+    this.busy.free(row, this.out)
+  }
+
+  ended (row: number, id: number, outcome: PendingStatus): void {
+    if (!this.#isServing) return
+    this.#queue.ended(row, id, this.out)
+    this.busy.free(row, this.out, outcome)
+  }
+
+  /** The queue needs a store before the first job is put. */
+  protected override get replayFrom (): Offset {
+    return super.replayFrom ?? this.replica.log.firstOffset
+  }
+
+  protected begin (out: Outbox): void {
+    this.#queue.begin(this.store!, out)
+  }
+
+  protected progress (out: Outbox, now: number): void {
+    if (!this.isReady) return
+    const { store, appendedBytes } = this.fold!
+    this.carry.window.advance()
+    this.room.watch(store, appendedBytes, this.carry.isRunning, now, out)
+    if (this.#isServing) this.#queue.advance(out)
+  }
+
+  protected compact (out: Outbox): void {
+    // During a hand-over the queue no longer follows the store.
+    if (this.isReady && !this.#isServing) return
+    const queue = this.#queue
+    this.moveRows({ canMove: row => queue.canMove(row), moved: (from, to) => queue.moved(from, to) }, out)
+    queue.shrunk()
+  }
+
+  protected override stop (out: Outbox): void {
+    if (this.isReady) this.#queue.stop(out)
+    super.stop(out)
+  }
+
+  /** The queue needs ReadIndex. A leader that hands over loses its role before it is told that it was deposed. */
+  get #isServing (): boolean {
+    return this.isReady && this.replica.role === 'leader'
+  }
+
+  #setTime (now: number): void {
+    this.#queue.setTime(now, this.dateMs(now))
+  }
+
+  #ask (message: JobMessage, out: Outbox): void {
+    // Jobs that are reserved and released again would fill the disk, and then none could be deleted.
+    const lacksSpace = this.room.isShortForClaims && (message.kind === 'claim-jobs' || message.kind === 'claim-job')
+    if (!this.#isServing) refuse(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    else if (lacksSpace) refuse(message, ErrorCode.KAFKA_STORAGE_ERROR, out)
+    else this.#queue.ask(message, !this.room.isShort, out)
+  }
+}

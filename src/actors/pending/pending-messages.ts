@@ -1,0 +1,305 @@
+/**
+ * The delayed messages and half messages of a partition. The leader accepts them, delivers them when they are due, and
+ * serves requests about them. It writes all of that into the partition's own log.
+ *
+ * ```
+ *  Intake -> log;  wheel -> Deliveries -> log;  Questions -> log
+ * ```
+ */
+import type { Message } from '../../base/effect.ts'
+import type { ActorId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { nextDue } from '../../pending/listing.ts'
+import { RowState } from '../../pending/rows.ts'
+import { PendingStore } from '../../pending/store.ts'
+import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
+import {
+  refusal,
+  type HalfPoll,
+  type HalfPollEnd,
+  type PendingRequest,
+  type PendingTotals
+} from '../partition/messages.ts'
+import type { DateDoubt, WheelDue } from '../timing-wheel/messages.ts'
+import { Alarms } from './alarms.ts'
+import { Deliveries, type DeliveriesOptions, type PendingBodiesRead, type PendingDeliver } from './deliveries.ts'
+import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
+import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import { Pending, type PendingOptions } from './pending.ts'
+import { Questions } from './questions.ts'
+import type { PendingRoomRead } from './room.ts'
+import type { PendingRetry } from './row-bodies.ts'
+
+/** Something is left that could not be done before: the wheel did not listen, or there were too many questions for one turn. */
+interface PendingAgain extends Message {
+  readonly kind: 'pending-again'
+}
+export type PendingEvent =
+  PendingBodiesRead |
+  PendingRetry |
+  PendingDeliver |
+  PendingAgain |
+  HalfBodiesRead |
+  PendingRoomRead |
+  WheelDue
+
+/** A wheel that crashed is back by then. */
+const wheelRestartMs = 1000
+const nextTurnMs = 1
+/** Where nothing was ever put. */
+const noStore = new PendingStore(Infinity)
+
+export interface PendingSize {
+  readonly messages: number
+  /** Half messages that wait for an operator. */
+  readonly inDoubt: number
+  readonly bytes: number
+  /** Of files that are kept for them alone. */
+  readonly keptBytes: number
+}
+export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0 }
+
+export type PendingMessagesOptions = PendingOptions & DeliveriesOptions & {
+  /** The thread's timing wheel. */
+  readonly wheel: ActorId
+  /** Whether the wheel doubts the clock at the monotonic moment `now`. By default it never does. */
+  readonly dateDoubt?: (now: number) => DateDoubt | undefined
+  readonly limits: () => HalfLimits & IntakeLimits
+}
+
+export class PendingMessages extends Pending {
+  readonly #settings: PendingMessagesOptions
+  readonly #intake: Intake
+  readonly #deliveries: Deliveries
+  readonly #questions: Questions
+  readonly #halves: HalfMessages
+  readonly #alarms: Alarms
+  /** There were too many questions for one turn. */
+  #pauses = false
+  #delivered = 0
+  #cancelled = 0
+
+  constructor (options: PendingMessagesOptions) {
+    super(options)
+    this.#settings = options
+    this.#intake = new Intake(options.replica, options.state)
+    this.#deliveries = new Deliveries(options, this.busy, this.room)
+    this.#halves = new HalfMessages(options, this.busy)
+    this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
+    this.#questions = new Questions(options.replica, this.busy, options.limits, row => {
+      // It may be due for a check only later.
+      this.#alarms.outdated()
+      this.#deliveries.commit(row)
+    })
+  }
+
+  /** As leader; on followers nothing counts. */
+  get size (): PendingSize {
+    const { log } = this.replica
+    if (!this.isReady) return nothingPending
+    const { rows } = this.store!
+    const { count: messages, bytes } = rows
+    return {
+      messages,
+      inDoubt: rows.countIn(RowState.inDoubt),
+      bytes,
+      keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
+    }
+  }
+
+  override get isDelivering (): boolean {
+    return this.#deliveries.isBusy || super.isDelivering
+  }
+  get isIdle (): boolean {
+    return this.#questions.count === 0
+  }
+
+  take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
+    const { state, limits, dateDoubt } = this.#settings
+    const { logEndOffset } = this.replica.log
+    const isReady = this.isReady || (this.fold === undefined && this.replica.established)
+    this.#intake.doubt(dateDoubt?.(now))
+    const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, this.dateMs(now), out)
+    if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
+    return taken
+  }
+
+  override receive (received: Message, out: Outbox, now: number): boolean {
+    const message = received as PendingRequest | HalfPoll | HalfPollEnd | PendingEvent | Undeliverable
+    const { store } = this
+    this.out = out
+    switch (message.kind) {
+      case 'pending-ask':
+      case 'pending-list':
+      case 'half-list':
+      case 'half-poll':
+        this.#ask(message, out)
+        return true
+      case 'half-poll-end':
+        this.#halves.endPoll(message, out)
+        return true
+      case 'undeliverable':
+        return this.#unanswered(message, out)
+      case 'wheel-due':
+        if (this.isReady) this.#due(message, out)
+        break
+      case 'pending-bodies-read':
+        if (this.isReady) this.#deliveries.bodiesRead(message, store!, this.dateMs(now), out)
+        break
+      case 'half-bodies-read':
+        if (this.isReady) this.#halves.bodiesRead(message, store!, this.dateMs(now), out)
+        break
+      case 'pending-retry':
+        if (this.isReady && message.term === this.term) this.#again(message.rows)
+        break
+      case 'pending-deliver':
+        this.#deliveries.turned()
+        break
+      case 'pending-again':
+        this.#pauses = false
+        if (this.isReady && !this.#alarms.isWatching) this.#alarms.begin(out)
+        break
+      case 'pending-room-read':
+        this.room.received(message, store!, now, out)
+        if (this.room.isShortForDeliveries) this.#deliveries.refuseCommits(out)
+        break
+      default:
+        return super.receive(message satisfies never, out, now)
+    }
+    this.goOn(out, now)
+    return true
+  }
+
+  endTurn (out: Outbox, now: number): void {
+    if (!this.#mayAnswer) return
+    this.out = out
+    this.#questions.answer(this.store ?? noStore, () => this.#totals(), this.dateMs(now), out)
+    this.#deliver(out, now)
+    if (!this.#mayAnswer) return
+    this.#pauses = true
+    out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
+  }
+
+  override shrink (out: Outbox): void {
+    if (this.fold === undefined) return
+    this.#intake.shrink()
+    this.#deliveries.shrink()
+    super.shrink(out)
+  }
+
+  override async close (): Promise<void> {
+    this.#deliveries.stop()
+    // The wheel stays when the partition leaves its thread.
+    if (this.isReady) this.#alarms.forget(this.out)
+    await super.close()
+  }
+
+  // ---- what the store tells
+
+  set (row: number): void {
+    if (!this.isReady) return
+    if (this.store!.rows.state(row) !== RowState.inDoubt) this.#alarms.set(row)
+    if (!this.busy.has(row)) return
+    this.#alarms.outdated()
+    this.busy.free(row, this.out)
+  }
+
+  ended (row: number, _id: number, outcome: PendingStatus): void {
+    if (!this.isReady) return
+    if (outcome === PendingStatus.delivered) this.#delivered++
+    else {
+      if (outcome === PendingStatus.cancelled) this.#cancelled++
+      this.#settings.metrics.cancelled()
+      this.#alarms.outdated()
+    }
+    this.#halves.forget(row)
+    this.busy.free(row, this.out, outcome)
+  }
+
+  // ---- as leader
+
+  protected begin (out: Outbox): void {
+    this.#alarms.begin(out)
+  }
+
+  protected progress (out: Outbox, now: number): void {
+    this.#deliver(out, now)
+    if (this.#mayAnswer) out.turnEnd()
+    if (this.isReady) this.#alarms.flush(out)
+  }
+
+  protected compact (out: Outbox): void {
+    const hasMoved = this.moveRows({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
+    if (!hasMoved || !this.isReady) return
+    // The wheel and the queue of due rows know the old numbers.
+    this.#deliveries.forgetDue()
+    this.#alarms.begin(out)
+    this.#alarms.flush(out)
+  }
+
+  protected override stop (out: Outbox): void {
+    if (this.isReady) this.#alarms.forget(out)
+    super.stop(out)
+    this.#intake.stop()
+    this.#deliveries.stop()
+    this.#questions.stop(out)
+    this.#halves.stop(out)
+  }
+
+  #ask (request: PendingRequest | HalfPoll, out: Outbox): void {
+    if (this.replica.role !== 'leader') out.tell(request.replyTo, refusal(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    else if (request.kind === 'half-poll') this.#halves.poll(request, this.isReady ? this.store : undefined, out)
+    else this.#questions.ask(request, out)
+  }
+
+  /** A question has ended without an answer. @returns whether it was the one that watches the wheel */
+  #unanswered ({ correlation, reason }: Undeliverable, out: Outbox): boolean {
+    if (!this.#alarms.unanswered(correlation)) return false
+    if (reason !== 'expired') out.timer<PendingAgain>(wheelRestartMs, { kind: 'pending-again' })
+    else if (this.isReady) this.#alarms.watch(out)
+    return true
+  }
+
+  #totals (): PendingTotals {
+    const rows = this.store?.rows
+    return {
+      pending: rows?.countIn(RowState.waiting) ?? 0,
+      pendingBytes: rows?.bytes ?? 0,
+      delivered: this.#delivered,
+      cancelled: this.#cancelled,
+      failed: this.#deliveries.failed,
+      nextDueMs: rows === undefined ? -1 : nextDue(rows)
+    }
+  }
+
+  #due ({ items: rows, nowMs, isPartial }: WheelDue, out: Outbox): void {
+    if (!this.#alarms.rang(rows, nowMs)) return this.#deliveries.forgetDue()
+    this.#deliveries.expectMore(isPartial)
+    this.#deliveries.due(rows, nowMs, this.store!)
+    this.#halves.due(rows, nowMs, this.store!, out)
+  }
+
+  #deliver (out: Outbox, now: number): void {
+    if (!this.isReady) return
+    const { store, appendedBytes } = this.fold!
+    const isWriting = this.carry.isRunning || (this.#deliveries.isBusy && !this.room.isShortForDeliveries)
+    this.carry.window.advance()
+    this.#deliveries.window.advance()
+    // A commit is refused only by a new measurement.
+    if (this.#deliveries.hasCommits && this.room.isShortForDeliveries) this.room.measure(store, now, out)
+    this.room.watch(store, appendedBytes, isWriting, now, out)
+    this.#deliveries.advance(store, out)
+  }
+
+  get #mayAnswer (): boolean {
+    // While it hands over it may lead no more, and is told so later.
+    return !this.#pauses && this.replica.role === 'leader' && (this.isReady || this.fold === undefined) &&
+      this.#questions.isDue(this.store ?? noStore)
+  }
+
+  /** The wheel says at once that they are due, unless they got another time, or the clock was put back. */
+  #again (rows: readonly number[]): void {
+    for (const row of rows) if (this.store!.rows.state(row) !== 0) this.#alarms.set(row)
+  }
+}
