@@ -94,7 +94,7 @@ if (import.meta.main) {
   const commit = lines.at(-1)!.commit
   const values = chartValues(lines.filter(line => line.commit === commit))
   if (values.length === 0) throw new Error(`${file} holds nothing to draw for ${commit}`)
-  const target = join(projectRoot, 'docs', 'performance.svg')
+  const target = join(projectRoot, 'docs', 'reference', 'performance.svg')
   writeFileSync(target, await drawChart(values))
   console.log(`${target}: ${values.length} figures of ${commit}`)
 }
